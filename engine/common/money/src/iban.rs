@@ -1,6 +1,6 @@
 //! International bank account numbers (ISO 13616).
 
-use crate::text::is_invisible;
+use holdfast_text::is_invisible;
 
 /// The countries of the IBAN registry, grouped by IBAN length.
 const LENGTHS: [(usize, &str); 18] = [
@@ -33,7 +33,6 @@ pub fn iban(text: &str) -> Result<String, String> {
 }
 
 /// An input that failed validation.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("`{text}` {cause}")]
 pub struct InvalidValue {
@@ -53,7 +52,6 @@ impl InvalidValue {
 }
 
 /// Like [`iban`], but with a typed error.
-#[doc(hidden)]
 pub fn parse_iban(text: &str) -> Result<String, InvalidValue> {
     let is_gap =
         |c: char| c.is_whitespace() || is_invisible(c) || matches!(c, '-' | '.' | '‐'..='—');

@@ -1,7 +1,6 @@
-//! Text decoding and transliteration.
+//! Transliteration to ASCII.
 
-pub use holdfast_text::{Vocabulary, decode, is_invisible, key, words};
-
+use holdfast_text::is_invisible;
 use std::{collections::BTreeMap, sync::LazyLock};
 use unicode_normalization::{
     UnicodeNormalization,

@@ -1,21 +1,23 @@
 //! Turns statement files into commands, and proposes commands.
 
-use crate::{
-    AccountRef, Balance, Bank, Command, EXTENDED_SINCE, Imported, Operation, SINCE,
-    account::Directory,
-    apply::SCHEMA,
-    command::{Extension, FileBatch, Report, RunningBalances},
-    json, upgrade,
-};
+use crate::{Bank, legacy};
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank_state::{
+    account::{Balance, Directory},
+    apply::SCHEMA,
+    command::{
+        AccountRef, Command, Extension, FileBatch, Imported, Operation, Report, RunningBalances,
+    },
+    json,
+};
 use holdfast_host::Disk;
 use holdfast_money::Date;
 use holdfast_statement::{File, Format, Line, Options, Statement};
 use holdfast_tables::{
-    CallError, Caller, Reader,
+    Caller, Reader,
     rejection::{Applied, CommandError, not_found, separated},
 };
-use std::{collections::BTreeMap, sync::OnceLock};
+use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The maximum weight of one command. A line weighs its size in bytes, plus `LINE_WEIGHT`.
@@ -49,8 +51,6 @@ pub struct Importer<'a> {
     backend: &'a Backend,
     caller: Option<Caller>,
     data: BTreeMap<String, String>,
-    /// Whether all members support data version 30, once that has been checked.
-    is_extended: OnceLock<bool>,
 }
 
 impl Bank {
@@ -119,7 +119,7 @@ pub(crate) fn table_options(
 }
 
 impl<'a> Importer<'a> {
-    /// Creates an importer with the [data](crate::participant::Participant::command_data) of the participants.
+    /// Creates an importer with the [data](holdfast_bank_state::participant::Participant::command_data) of the participants.
     pub fn new(
         backend: &'a Backend,
         caller: Option<Caller>,
@@ -129,41 +129,6 @@ impl<'a> Importer<'a> {
             backend,
             caller,
             data,
-            is_extended: OnceLock::new(),
-        }
-    }
-
-    /// Returns whether all members support the bank book.
-    pub async fn is_supported(&self) -> Result<bool, Problem> {
-        self.supports(SINCE).await
-    }
-
-    async fn is_extended(&self) -> Result<bool, Problem> {
-        if let Some(known) = self.is_extended.get() {
-            return Ok(*known);
-        }
-        let is_extended = self.supports(EXTENDED_SINCE).await?;
-        Ok(*self.is_extended.get_or_init(|| is_extended))
-    }
-
-    /// Selects the matching of data version 30 if all members have it.
-    async fn matching(&self, operation: &Operation) -> Result<Option<Extension>, Problem> {
-        let matches_no_line = matches!(
-            operation,
-            Operation::SetAccount { .. }
-                | Operation::Prepare(_)
-                | Operation::Booked(_)
-                | Operation::BookAgain
-        );
-        let is_extended = !matches_no_line && self.is_extended().await?;
-        Ok(is_extended.then_some(Extension::Matching))
-    }
-
-    async fn supports(&self, version: u32) -> Result<bool, Problem> {
-        match self.backend.tables.require(version).await {
-            Ok(()) => Ok(true),
-            Err(CallError::NotUpgraded) => Ok(false),
-            Err(error) => Err(self.backend.not_applied(error)),
         }
     }
 
@@ -191,19 +156,22 @@ impl<'a> Importer<'a> {
 
     /// Proposes a command. Returns its result, and whether an earlier request has applied it.
     pub async fn propose(&self, operation: Operation) -> Result<(Vec<Imported>, bool), Problem> {
-        let extension = self.matching(&operation).await?;
+        let extension = match operation {
+            Operation::SetAccount { .. }
+            | Operation::Prepare(_)
+            | Operation::Booked(_)
+            | Operation::BookAgain => None,
+            _ => Some(Extension::Matching),
+        };
         let (outcome, is_replayed) = self.try_propose(operation, extension).await?;
         Ok((outcome?, is_replayed))
     }
 
-    /// Like [`propose`](Self::propose), for an operation that needs data version 30.
+    /// Like [`propose`](Self::propose), for an operation that is an [`Extension`].
     pub(crate) async fn propose_extension(
         &self,
         extension: Extension,
     ) -> Result<(Vec<Imported>, bool), Problem> {
-        if !self.is_extended().await? {
-            return Err(self.backend.not_applied(CallError::NotUpgraded));
-        }
         let no_operation = Operation::Booked(Vec::new());
         let (outcome, is_replayed) = self.try_propose(no_operation, Some(extension)).await?;
         Ok((outcome?, is_replayed))
@@ -259,7 +227,7 @@ impl<'a> Importer<'a> {
             }
             let currency = part.account.currency;
             let check =
-                move |tables: Reader<'_>| separated(upgrade::check_lines(tables, currency, &lines));
+                move |tables: Reader<'_>| separated(legacy::check_lines(tables, currency, &lines));
             if let Err(rejection) = self
                 .backend
                 .read_tables(Consistency::Linearizable, check)
@@ -270,11 +238,7 @@ impl<'a> Importer<'a> {
         }
 
         for mut part in parts {
-            let batches = if self.is_extended().await? {
-                part.take_batches()
-            } else {
-                Vec::new()
-            };
+            let batches = part.take_batches();
             for operation in part.into_operations() {
                 import.results.extend(self.propose(operation).await?.0);
             }
@@ -335,7 +299,7 @@ fn split(file: File, id: &Option<String>, trust: Trust) -> Vec<Part> {
             account.number.as_ref(),
             account.currency,
         );
-        let content = crate::json(&(identity, Vec::from_iter(lines)));
+        let content = holdfast_bank_state::json(&(identity, Vec::from_iter(lines)));
         part.file = xxh3_64(format!("{:x} {content}", file.hash).as_bytes()).cast_signed();
         // Banks may list the newest line first, but a reversal or a refund must follow its payment.
         part.lines.sort_by_key(|(_, Report { line, .. })| {

@@ -1,15 +1,18 @@
 //! Starts the worker, and raises the alarm.
 
 use crate::{
-    Bank, Books, Filter, State,
+    Bank, Books,
     api::{Parts, SERVICE},
-    entries, lines,
     worker::{self, Failures},
 };
 use holdfast_api::{
     Backend,
     launch::{Launcher, Manifest, StartContext, Step},
     lifecycle::{HealthCheck, Lifecycle},
+};
+use holdfast_bank_state::{
+    entries,
+    line::{Filter, State, lines},
 };
 use holdfast_host::BoxFuture;
 use holdfast_replica::Consistency;

@@ -1,8 +1,12 @@
 //! The bank book with its participants, as a table service.
 
-use crate::{Command, Imported, Mutant, SINCE, apply, participant::Participant};
+use holdfast_bank_state::{
+    SINCE, apply,
+    command::{Command, Imported},
+    participant::Participant,
+};
 use holdfast_tables::{
-    Change, Schema, Service,
+    Change, Schema, TableService,
     rejection::{Applied, CommandError},
 };
 use std::sync::Arc;
@@ -11,28 +15,26 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct Bank {
     pub(crate) participants: Arc<[Box<dyn Participant>]>,
-    mutant: Option<Mutant>,
 }
 
 impl Bank {
     /// Creates the service. Each line is offered to the participants in this order, until one claims it.
-    pub fn new(participants: Vec<Box<dyn Participant>>, mutant: Option<Mutant>) -> Bank {
+    pub fn new(participants: Vec<Box<dyn Participant>>) -> Bank {
         Bank {
             participants: participants.into(),
-            mutant,
         }
     }
 }
 
-impl Service for Bank {
+impl TableService for Bank {
     type Command = Command;
     type Outcome = Vec<Imported>;
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = apply::SCHEMA;
     const SINCE: u32 = SINCE;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Vec<Imported>> {
-        apply::apply(change, &self.participants, command, self.mutant)
+        apply::apply(change, &self.participants, command)
     }
 }

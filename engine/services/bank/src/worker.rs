@@ -1,7 +1,11 @@
 //! Books the entries in the ledger, on the leader.
 
-use crate::{Entry, Importer, Operation, entries};
+use crate::Importer;
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank_state::{
+    command::Operation,
+    entries::{self, Entry},
+};
 use holdfast_host::{BoxFuture, Moment, TaskHandle};
 use holdfast_money::Currency;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
@@ -60,8 +64,8 @@ pub struct Position {
 
 /// The balances that a payment provider reports.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct ProviderPositions {
+    /// The balance in each currency.
     pub positions: Vec<Position>,
     /// Whether its records could not all be read, so that an equal balance proves nothing.
     pub is_incomplete: bool,

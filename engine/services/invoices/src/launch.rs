@@ -1,19 +1,19 @@
 //! Starts the invoices worker.
 
 use crate::{
-    InvoicesSection, Outside, PdfSection, Worker,
-    api::SERVICE,
-    lifecycle::lifecycle,
-    render::{FallbackFonts, Printer},
+    InvoicesSection, Outside, PdfSection, Worker, api::SERVICE, lifecycle::lifecycle,
+    render::Printer,
 };
-use holdfast_api::launch::{
-    LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step,
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step},
 };
 use holdfast_host::read_file;
+use holdfast_paper::FallbackFonts;
 
 const MAX_FONT_BYTES: u64 = 64 << 20;
 
-#[doc(hidden)]
+/// The service's routes, tables and alarm.
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)
@@ -38,8 +38,8 @@ impl Launcher for PdfSection {
 }
 
 impl Launcher for InvoicesSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        InvoicesSection::validate(self)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -55,20 +55,12 @@ impl Launcher for InvoicesSection {
                 roots,
                 printer: Printer::with_fonts(setup.resources.remove().unwrap_or_default()),
                 warned_in: Default::default(),
-                mutant: setup.planted.get(),
             };
 
             let mut worker = None;
             if self.enabled {
                 let tables = backend.tables.clone();
-                let planted = &setup.planted;
-                let started = Worker::start_planted(
-                    &setup.host,
-                    tables,
-                    &outside,
-                    planted.get(),
-                    planted.get(),
-                );
+                let started = Worker::start(&setup.host, tables, &outside);
                 worker = Some(started.map_err(LaunchError::service)?);
                 context.services.push(lifecycle(backend));
             }

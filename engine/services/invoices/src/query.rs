@@ -1,14 +1,13 @@
 //! Multi-row queries, each with bounded cost.
 
-use crate::{
-    Mutant,
+use holdfast_host::{BoxFuture, Host};
+use holdfast_invoices_state::{
     interlock::Interlock,
     store::{self, InvoiceRow, TaskRow, word},
     stripe::{self, PROCESSING, account::Progress},
     types::{Status, Summary, TaskState},
 };
-use holdfast_host::{BoxFuture, Host};
-use holdfast_invoice::Date;
+use holdfast_money::Date;
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 
@@ -122,7 +121,7 @@ pub(crate) struct Due {
     pub has_on_hold: bool,
 }
 
-pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Result<Due, SqlError> {
+pub(crate) fn due(tables: Reader<'_>, now: u64) -> Result<Due, SqlError> {
     let sql = "SELECT EXISTS (SELECT 1 FROM invoices WHERE next_day <= ?1)
                    OR EXISTS (SELECT 1 FROM invoices_subscriptions WHERE next_day <= ?1)
                    OR EXISTS (SELECT 1 FROM invoices_tasks WHERE retry_at <= ?2),
@@ -133,7 +132,7 @@ pub(crate) fn due(tables: Reader<'_>, now: u64, mutant: Option<Mutant>) -> Resul
         today,
         pause_reason,
         ..
-    } = Interlock::read(tables, now, mutant)?;
+    } = Interlock::read(tables, now)?;
     let is_new = billing_state.is_some_and(|billing_state| billing_state.day < today);
     tables.one(
         sql,
@@ -184,7 +183,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
 
 /// Returns the most urgent problem that needs operator action.
 fn top_warning(tables: Reader<'_>, now: u64) -> Result<Option<String>, SqlError> {
-    if let Some(pause_reason) = Interlock::read(tables, now, None)?.pause_reason {
+    if let Some(pause_reason) = Interlock::read(tables, now)?.pause_reason {
         return Ok(Some(pause_reason));
     }
     let sql = "SELECT id, body ->> 'fault' FROM invoices_subscriptions WHERE is_stuck LIMIT 1";

@@ -1,14 +1,15 @@
 //! Invoice files: export in each format, and validation and parsing of third-party files.
 
-use crate::{
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
+use holdfast_invoice::{Document, Profile, Supplement, cii, ubl};
+use holdfast_invoices_state::{
     apply::{missing_field, tax_error},
     store::{self, FullDocument},
     stripe::account::collection,
     types::{Customer, CustomerOptions, Record, SELLER, Seller, SellerOptions, Status},
 };
-use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use holdfast_invoice::{Document, Number, Period, Profile, Supplement, cii, ubl};
-use holdfast_paper::{Extras, Logo, PaperError};
+use holdfast_money::{Number, Period};
+use holdfast_paper::{Extras, FallbackFonts, Logo, PaperError};
 use holdfast_tables::{Reader, SqlError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,8 +17,6 @@ use std::{
     borrow::Cow,
     sync::{Arc, Mutex},
 };
-
-pub use holdfast_paper::FallbackFonts;
 
 /// An invoice export format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -65,7 +64,6 @@ impl Format {
 
 /// A format, and the profile of an e-invoice in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Export {
     /// The format.
     pub format: Format,
@@ -350,19 +348,11 @@ pub fn file_name(number: &str, format: Format) -> String {
     format!("{stem}.{}", format.media().1)
 }
 
-/// Renders a third-party e-invoice in a human-readable format.
+/// Renders a third-party e-invoice in a human-readable format, with fallback fonts for a PDF.
 ///
 /// # Errors
 /// The file cannot be read, or cannot be rendered in this format.
-pub fn convert(file: &[u8], format: Format) -> Result<Vec<u8>, String> {
-    convert_with(file, format, FallbackFonts::default())
-}
-
-/// Renders a third-party e-invoice like [`convert`], with more fonts for a PDF.
-///
-/// # Errors
-/// The same as [`convert`].
-pub fn convert_with(file: &[u8], format: Format, fonts: FallbackFonts) -> Result<Vec<u8>, String> {
+pub fn convert(file: &[u8], format: Format, fonts: FallbackFonts) -> Result<Vec<u8>, String> {
     let document = FullDocument {
         document: read(file)?,
         supplement: Supplement::default(),
@@ -433,7 +423,6 @@ pub struct Finding {
 /// The result of validating a file against the profile that it claims.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceValidation")]
-#[non_exhaustive]
 pub struct Verdict {
     /// The violations.
     #[serde(flatten)]

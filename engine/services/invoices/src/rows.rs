@@ -1,12 +1,10 @@
 //! Reads invoices and payments page by page, for the node's SQL tables.
 
-use crate::{
+use holdfast_invoices_state::{
     store::column,
     types::{Payment, Summary},
 };
 use holdfast_tables::{Reader, SqlError};
-
-pub use crate::store::word;
 
 const PAGE_SIZE: i64 = 1_000;
 
@@ -19,10 +17,12 @@ pub fn invoices(tables: Reader<'_>, after: i64) -> Result<Vec<(i64, Summary)>, S
 }
 
 /// A payment or a refund, with its invoice.
-#[non_exhaustive]
 pub struct PaymentRow {
+    /// The position in the list of all payments.
     pub sequence: i64,
+    /// The payment or refund.
     pub payment: Payment,
+    /// Its invoice.
     pub invoice: Summary,
 }
 

@@ -1,6 +1,7 @@
 //! The `[invoices]` section of a node's configuration.
 
 use crate::render::Format;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf};
 use url::Url;
@@ -51,7 +52,6 @@ impl Default for InvoicesSection {
 /// `[pdf]`. Should be the same on all cluster members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PdfSection {
     /// TrueType or OpenType files for the scripts other than Latin, Greek and Cyrillic, in order of preference.
     pub fonts: Vec<PathBuf>,
@@ -69,31 +69,39 @@ impl fmt::Debug for Secret {
 }
 
 impl InvoicesSection {
-    /// Validates the settings. Returns a message naming the invalid key, if any.
-    pub fn fault(&self) -> Option<String> {
-        let url = |text: &str, schemes: [&str; 2]| {
-            let url = Url::parse(text).ok();
-            url.filter(|url| schemes.contains(&url.scheme()) && url.has_host())
-        };
-        let smtp = self
-            .smtp
-            .as_deref()
-            .map(|text| url(text, ["smtp", "smtps"]));
-        let fault = match smtp {
-            Some(None) => {
-                "invoices.smtp must be a URL such as smtp://mail.example.org:587 or smtps://mail.example.org:465"
+    /// Validates the settings.
+    ///
+    /// # Errors
+    /// Returns a message that names the invalid key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        if let Some(smtp) = &self.smtp {
+            let Some(url) = parse_url(smtp, ["smtp", "smtps"]) else {
+                return Err(ConfigError::new(
+                    "invoices.smtp must be a URL such as smtp://mail.example.org:587 or smtps://mail.example.org:465",
+                ));
+            };
+            if !url.username().is_empty() || url.password().is_some() {
+                return Err(ConfigError::new(
+                    "invoices.smtp must not contain a user name or password: set invoices.smtp_user and invoices.smtp_password",
+                ));
             }
-            Some(Some(url)) if !url.username().is_empty() || url.password().is_some() => {
-                "invoices.smtp must not contain a user name or password: set invoices.smtp_user and invoices.smtp_password"
-            }
-            _ if self.smtp_user.is_some() != self.smtp_password.is_some() => {
-                "invoices.smtp_user and invoices.smtp_password must be set together"
-            }
-            _ if url(&self.stripe_url, ["http", "https"]).is_none() => {
-                "invoices.stripe_url must be a URL such as https://api.stripe.com"
-            }
-            _ => return None,
-        };
-        Some(fault.to_owned())
+        }
+        if self.smtp_user.is_some() != self.smtp_password.is_some() {
+            return Err(ConfigError::new(
+                "invoices.smtp_user and invoices.smtp_password must be set together",
+            ));
+        }
+        if parse_url(&self.stripe_url, ["http", "https"]).is_none() {
+            return Err(ConfigError::new(
+                "invoices.stripe_url must be a URL such as https://api.stripe.com",
+            ));
+        }
+        Ok(())
     }
+}
+
+/// Parses a URL that has a host and one of these schemes.
+fn parse_url(text: &str, schemes: [&str; 2]) -> Option<Url> {
+    let url = Url::parse(text).ok();
+    url.filter(|url| schemes.contains(&url.scheme()) && url.has_host())
 }

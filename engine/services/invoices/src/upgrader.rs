@@ -1,12 +1,12 @@
-//! Proposes the [`Upgrade`] command once every member can apply it.
+//! Proposes the [`Upgrade`] command: when the seller is set, before a request that needs it, and at startup.
 
-use crate::{
+use holdfast_api::{Backend, Problem};
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_invoices_state::{
     store,
     types::{SELLER, Seller},
     upgrade::{Upgrade, is_upgraded},
 };
-use holdfast_api::{Backend, Problem};
-use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -14,12 +14,9 @@ use holdfast_replica::{
 use holdfast_tables::{CallError, Reader, TablesHandle};
 use std::time::Duration;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Enables the new rules, unless they are enabled already.
-///
-/// # Errors
-/// Returns [`CallError::NotUpgraded`] while any member may be older.
+/// Enables the rules of data version 20, unless they are enabled already.
 async fn enable(tables: &TablesHandle) -> Result<(), CallError> {
     if !tables.read(Consistency::Stale, is_upgraded).await? {
         tables.propose::<Upgrade>(None, &()).await?;
@@ -27,23 +24,15 @@ async fn enable(tables: &TablesHandle) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Rejects a request that needs the new rules while any member may be older.
-pub(crate) async fn require(backend: &Backend) -> Result<(), Problem> {
+/// Like [`enable`], for a request that needs those rules.
+pub(crate) async fn ensure_upgraded(backend: &Backend) -> Result<(), Problem> {
     let enabled = enable(&backend.tables).await;
     enabled.map_err(|error| backend.not_applied(error))
 }
 
-/// Enables the new rules if all members support them.
-pub(crate) async fn enable_if_supported(tables: &TablesHandle) -> Result<(), CallError> {
-    match enable(tables).await {
-        Err(CallError::NotUpgraded) => Ok(()),
-        result => result,
-    }
-}
-
-/// Starts the task that upgrades a cluster whose seller was set by an older version.
+/// Starts the task that upgrades data whose seller was set before data version 20.
 pub(crate) fn spawn(host: &Host, tables: &TablesHandle) -> TaskHandle {
-    Schedule::on_leader("invoices-upgrade", POLL_INTERVAL).spawn(
+    Schedule::on_leader("invoices-upgrade", RETRY_INTERVAL).spawn(
         host,
         tables.replica(),
         Upgrader(tables.clone()),
@@ -56,10 +45,15 @@ impl Task for Upgrader {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             let seller = |tables: Reader<'_>| store::record::<Seller>(tables, SELLER);
-            if self.0.read(Consistency::Stale, seller).await?.is_some() {
-                enable_if_supported(&self.0).await?;
+            if self
+                .0
+                .read(Consistency::Linearizable, seller)
+                .await?
+                .is_some()
+            {
+                enable(&self.0).await?;
             }
-            Ok(Next::Idle)
+            Ok(Next::OnWakeup)
         })
     }
 }

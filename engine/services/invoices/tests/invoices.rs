@@ -169,7 +169,7 @@ fn invalid_settings_are_named() {
     ] {
         let section: InvoicesSection =
             serde_json::from_value(settings.clone()).expect("known settings");
-        let error = section.fault();
+        let error = section.validate().err().map(|error| error.message);
         assert_eq!(error.is_some(), expected.is_some(), "{settings}: {error:?}");
         assert!(
             error

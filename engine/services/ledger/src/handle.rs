@@ -1,11 +1,11 @@
-use crate::{Books, Change, Mutant, Whole, account_cache::AccountCache, api::DatedTotals};
+use crate::{account_cache::AccountCache, api::DatedTotals};
 use bytes::Bytes;
 use holdfast_api::DiskGroup;
 use holdfast_host::{Execution, Host};
 use holdfast_ledger::Ledger;
-use holdfast_ledger_books::Counts;
+use holdfast_ledger_books::{Books, Change, Counts, Whole};
 use holdfast_replica::{Consistency, DiskAccess, DiskMachineError, RequestError};
-use std::{any::Any, panic::AssertUnwindSafe, sync::Arc};
+use std::{any::Any, sync::Arc};
 use tokio::sync::Mutex;
 
 /// A handle to a node's ledger. Clones refer to the same ledger.
@@ -13,29 +13,25 @@ use tokio::sync::Mutex;
 pub struct LedgerHandle {
     group: DiskGroup,
     pub(crate) accounts: AccountCache,
-    /// The wrapper keeps the handle `UnwindSafe`, which tokio's mutex is not.
-    pub(crate) dated: Arc<AssertUnwindSafe<Mutex<DatedTotals>>>,
-    /// A planted bug in the API operations.
-    pub(crate) mutant: Option<Mutant>,
+    pub(crate) dated: Arc<Mutex<DatedTotals>>,
 }
 
 impl LedgerHandle {
     /// Creates a handle to a ledger that is starting.
-    pub fn new(group: DiskGroup, mutant: Option<Mutant>) -> Self {
+    pub fn new(group: DiskGroup) -> Self {
         LedgerHandle {
             group,
             accounts: AccountCache::default(),
             dated: Arc::default(),
-            mutant,
         }
     }
 
     /// Returns the reason that the ledger is unavailable, if any.
-    pub fn fault(&self) -> Option<String> {
-        self.group.fault()
+    pub fn error(&self) -> Option<String> {
+        self.group.error()
     }
 
-    /// Replicates a change, and returns the response to pass to [`results`](crate::results).
+    /// Replicates a change, and returns the response to pass to [`results`](holdfast_ledger_books::results).
     ///
     /// # Errors
     /// [`RequestError`]

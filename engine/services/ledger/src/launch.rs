@@ -1,18 +1,19 @@
 //! Starts the ledger's Raft group and the listener for TigerBeetle clients.
 
-use crate::{
-    Books, BooksOptions, LedgerConfig, LedgerHandle, Mutant, TigerBeetleServer, api::SERVICE,
-    jobs::run_jobs,
-};
-use holdfast_api::launch::{
-    GroupSpec, Launcher, Manifest, NodeSettings, ResetTime, Setup, StartContext, StateKind, Step,
-    TimeReset,
+use crate::{LedgerConfig, LedgerHandle, TigerBeetleServer, api::SERVICE, jobs::run_jobs};
+use holdfast_api::{
+    ConfigError,
+    launch::{
+        GroupSpec, Launcher, Manifest, NodeSettings, ResetTime, Setup, StartContext, StateKind,
+        Step, TimeReset,
+    },
 };
 use holdfast_host::{BoxFuture, Disk, Listener, ListenerSocket, Stream, race::both};
+use holdfast_ledger_books::{Books, BooksOptions};
 use ipnet::IpNet;
 use std::{error::Error, io, net::SocketAddr};
 
-#[doc(hidden)]
+/// The service's routes, tables and Raft group.
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     aliases: &["journal"],
@@ -33,7 +34,6 @@ const GROUP: GroupSpec = GroupSpec {
 };
 
 /// The ledger's entry in [`GroupResets`](holdfast_api::launch::GroupResets).
-#[doc(hidden)]
 pub const RESET_TIME: (&str, ResetTime) = (GROUP.name, reset_time);
 
 fn reset_time(
@@ -51,8 +51,6 @@ fn reset_time(
 /// A simulator's overrides for the ledger.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LedgerTestHooks {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
     /// Overrides the number of records in a part of the history.
     pub part: Option<usize>,
 }
@@ -85,8 +83,8 @@ impl ListenerSocket for TigerBeetleListener {
 }
 
 impl Launcher for LedgerConfig {
-    fn validate(&self, node: &NodeSettings) -> Option<String> {
-        self.fault(node.is_insecure)
+    fn validate(&self, node: &NodeSettings) -> Result<(), ConfigError> {
+        self.validate_listen(node.is_insecure)
     }
 
     fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
@@ -123,24 +121,17 @@ impl Launcher for LedgerConfig {
 }
 
 fn start(section: &LedgerConfig, context: &mut StartContext) {
-    let hooks: LedgerTestHooks = context.setup.planted.get().unwrap_or_default();
+    let hooks: LedgerTestHooks = context.setup.overrides.get().unwrap_or_default();
     let directory = context.state_directory(&GROUP);
     let mut options = BooksOptions::new(directory, context.setup.node.cluster_id);
-    options.mutant = hooks.mutant;
     options.part = hooks.part.unwrap_or(options.part);
     let open = move |disk: &mut dyn Disk, repairs| {
         let options = options.clone();
-        Books::open(
-            disk,
-            BooksOptions {
-                mends: repairs,
-                ..options
-            },
-        )
+        Books::open(disk, BooksOptions { repairs, ..options })
     };
     let subscribe = |books: &Books| (books.next_expiry(), books.background_jobs());
     let (group, mut local) = context.add_group(&GROUP, open, subscribe);
-    context.add_service(LedgerHandle::new(group.group, hooks.mutant));
+    context.add_service(LedgerHandle::new(group.group));
 
     let host = context.setup.host.clone();
     let members = context.cluster.members();
@@ -155,7 +146,6 @@ fn start(section: &LedgerConfig, context: &mut StartContext) {
                 next_expiry,
                 members: members.clone(),
                 cluster,
-                mutant: hooks.mutant,
             };
             let jobs = run_jobs(&host, jobs);
             match &mut listener {

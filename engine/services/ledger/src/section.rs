@@ -1,3 +1,4 @@
+use holdfast_api::ConfigError;
 use ipnet::IpNet;
 use serde::{Deserialize, Deserializer, de};
 use std::net::{IpAddr, SocketAddr};
@@ -6,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 /// its own address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LedgerConfig {
     /// Enables the ledger. Must be the same on all cluster members. Setting `listen` also enables it.
     pub enabled: bool,
@@ -40,21 +40,23 @@ impl LedgerConfig {
         self.enabled || self.listen.is_some()
     }
 
-    /// Returns an error message that names the key if the configuration is invalid.
-    pub fn fault(&self, is_insecure: bool) -> Option<String> {
-        if !self.allow.is_empty() {
-            return self
-                .listen
-                .is_none()
-                .then(|| "ledger.allow has no effect without ledger.listen".to_owned());
-        }
-        let listen = self.listen.filter(|listen| !listen.ip().is_loopback())?;
-        (!is_insecure).then(|| {
-            format!(
+    /// Validates `listen` and `allow`. An insecure node may listen on any address without `allow`.
+    pub(crate) fn validate_listen(&self, is_insecure: bool) -> Result<(), ConfigError> {
+        let Some(listen) = self.listen else {
+            if self.allow.is_empty() {
+                return Ok(());
+            }
+            return Err(ConfigError::new(
+                "ledger.allow has no effect without ledger.listen",
+            ));
+        };
+        if self.allow.is_empty() && !listen.ip().is_loopback() && !is_insecure {
+            return Err(ConfigError::new(format!(
                 "ledger.listen is {listen}, which other machines can reach, and the TigerBeetle protocol has no \
                  authentication: any client that connects can read and modify the ledger. Listen on 127.0.0.1, or list \
                  the clients' addresses in ledger.allow"
-            )
-        })
+            )));
+        }
+        Ok(())
     }
 }

@@ -1,7 +1,4 @@
-use crate::{
-    Mutant,
-    frame::{Command, Frame, HEADER_BYTES, Header, Origin, request},
-};
+use crate::frame::{Command, Frame, HEADER_BYTES, Header, Origin, request};
 use holdfast_api::{budget::admit_write, metrics::Metrics, telemetry::Served};
 use holdfast_host::{BoxFuture, Host, Listener, ListenerSocket, Stream};
 use holdfast_ledger_books::{
@@ -42,16 +39,14 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub struct TigerBeetleServer {
     /// The host environment.
     pub host: Host,
-    /// The group's replica, whose disk machine is the [`Books`](crate::Books).
+    /// The group's replica, whose disk machine is the [`Books`](holdfast_ledger_books::Books).
     pub books: DiskHandle,
-    /// The next reservation expiry time, from [`Books::next_expiry`](crate::Books::next_expiry).
+    /// The next reservation expiry time, from [`Books::next_expiry`](holdfast_ledger_books::Books::next_expiry).
     pub next_expiry: watch::Receiver<u64>,
     /// The members of the cluster.
     pub members: watch::Receiver<Arc<Cluster>>,
     /// The cluster id that clients must use.
     pub cluster: u64,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 impl TigerBeetleServer {
@@ -271,7 +266,7 @@ impl Task for Expiry<'_> {
         Box::pin(async {
             let server = self.server;
             let next = *server.next_expiry.borrow();
-            if next == 0 || self.has_led && planted!(server.mutant, ExpiryNotTakenUp) {
+            if next == 0 || self.has_led && planted!("expiry-not-taken-up") {
                 return Ok(Next::OnWakeup);
             }
 

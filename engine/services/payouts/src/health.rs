@@ -1,16 +1,16 @@
 //! Detects stuck work. Every waiting item has a deadline, and this module checks them.
 
-use crate::{
-    WorkerFailures,
-    interlock::now,
-    interlock::{ControlState, DAY},
+use crate::WorkerFailures;
+use holdfast_bank_state::line::{Filter, State};
+use holdfast_host::{BoxFuture, Host};
+use holdfast_payouts_state::{
+    interlock::{ControlState, DAY, now},
     rails::{self, MAX_RECORDS, Terms},
-    store::{self, Attempt, kind, select_attempts},
+    select_attempts,
+    store::{self, Attempt, kind, line_state},
     types::{Account, FileState, Status, Webhook, time},
     view::describe_hold,
 };
-use holdfast_bank::{Filter, State};
-use holdfast_host::{BoxFuture, Host};
 use holdfast_replica::Consistency;
 use holdfast_tables::{Reader, SqlError, TablesHandle, params};
 
@@ -26,7 +26,7 @@ pub struct Backlog {
     /// The numbers of pending entries, files, findings and lines, each capped at 10,000.
     pub waiting: Vec<(&'static str, u64)>,
     /// The problems that need an operator, each with its remedy, most urgent first.
-    pub troubles: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Reads the backlog from this node's local state.
@@ -64,6 +64,7 @@ pub(crate) fn read(
     let entries = (store::last_entry(tables)? - control.booked)
         .clamp(0, 10_000)
         .cast_unsigned();
+    // The bounds on `state` are those of the partial indexes, which SQLite uses only for literals.
     let waiting = vec![
         ("entries", entries),
         (
@@ -78,7 +79,7 @@ pub(crate) fn read(
             count(
                 "SELECT count(*) FROM (SELECT 1 FROM payouts_lines WHERE state < 2 LIMIT 10000)",
             )?
-            .saturating_add(holdfast_bank::count_open(tables, "payouts")?)
+            .saturating_add(holdfast_bank_state::line::count_open(tables, "payouts")?)
             .min(10_000),
         ),
     ];
@@ -124,17 +125,23 @@ pub(crate) fn read(
                 .map(|next| format!("webhook `{id}` has undelivered events since {}", time(next))),
         );
     }
-    Ok(Backlog {
-        waiting,
-        troubles: warnings,
-    })
+    Ok(Backlog { waiting, warnings })
 }
 
 fn of_holds(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
     // If a held attempt's file reached the bank anyway, the attempt keeps its note until the bank responds.
     let sql = "SELECT a.id FROM payouts_records r CROSS JOIN payouts_attempts a ON a.id = CAST(r.id AS INTEGER) \
-               WHERE r.kind = ?1 AND a.status NOT IN (4, 5) LIMIT ?2";
-    let ids: Vec<i64> = tables.all(sql, params![kind::HOLD_REASON, MAX_HOLDS], |row| row.get(0))?;
+               WHERE r.kind = ?1 AND a.status NOT IN (?3, ?4) LIMIT ?2";
+    let ids: Vec<i64> = tables.all(
+        sql,
+        params![
+            kind::HOLD_REASON,
+            MAX_HOLDS,
+            Status::Sent as i64,
+            Status::Accepted as i64
+        ],
+        |row| row.get(0),
+    )?;
 
     let mut warnings = Vec::new();
     for id in ids {
@@ -229,9 +236,12 @@ fn of_rail(tables: Reader<'_>, terms: &Terms, now: i64) -> Result<Vec<String>, S
 }
 
 fn of_statements(tables: Reader<'_>) -> Result<Vec<String>, SqlError> {
-    let sql = "SELECT id, body ->> 'why' FROM payouts_lines WHERE state < 2 AND state = 0 ORDER BY place LIMIT 1";
-    let suspect = tables.first(sql, [], |row| <(String, String)>::try_from(row))?;
-    let in_book = holdfast_bank::lines(tables, Filter::In(State::Contradictory), 0, 1)?.pop();
+    let sql = "SELECT id, body ->> 'why' FROM payouts_lines WHERE state < 2 AND state = ?1 ORDER BY place LIMIT 1";
+    let suspect = tables.first(sql, [line_state::SUSPECT], |row| {
+        <(String, String)>::try_from(row)
+    })?;
+    let in_book =
+        holdfast_bank_state::line::lines(tables, Filter::In(State::Contradictory), 0, 1)?.pop();
     let mut warnings: Vec<String> = suspect
         .or(in_book.and_then(|row| Some((row.id, row.review?.reason))))
         .map(|(id, reason)| {

@@ -1,36 +1,20 @@
 //! Starts the payouts worker.
 
-use crate::{
-    Outside, Payouts, PayoutsSection, Worker, api::SERVICE, guarantee_mutant::WithBug,
-    lifecycle::lifecycle,
-};
+use crate::{Outside, PayoutsSection, Worker, api::SERVICE, lifecycle::lifecycle};
 use holdfast_api::{
-    Planted,
+    ConfigError,
     launch::{LaunchError, Launcher, Manifest, NodeSettings, Outbound, StartContext, Step},
 };
-use holdfast_bank::participant::Participant;
 
-#[doc(hidden)]
+/// The service's routes, tables and alarm.
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)
 };
 
-/// Returns the service's part in the bank book's commands.
-#[doc(hidden)]
-pub fn participant(planted: &Planted) -> Box<dyn Participant> {
-    let payouts = Payouts {
-        mutant: planted.get(),
-    };
-    match planted.get() {
-        Some(bug) if holdfast_planted::ENABLED => Box::new(WithBug(payouts, bug)),
-        _ => Box::new(payouts),
-    }
-}
-
 impl Launcher for PayoutsSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        PayoutsSection::validate(self)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -44,14 +28,12 @@ impl Launcher for PayoutsSection {
                 books: setup.resources.remove(),
                 addresses,
                 roots,
-                troubles: Default::default(),
-                mutant: setup.planted.get(),
+                failures: Default::default(),
             };
 
-            let worker = Worker::start_with(&backend, &outside, setup.planted.get())
-                .map_err(LaunchError::service)?;
+            let worker = Worker::start(&backend, &outside).map_err(LaunchError::service)?;
             if self.enabled {
-                let errors = outside.troubles.clone();
+                let errors = outside.failures.clone();
                 context.services.push(lifecycle(backend, errors));
             }
             context.add_part(outside);

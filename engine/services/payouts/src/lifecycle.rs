@@ -28,7 +28,7 @@ impl Lifecycle for Monitor {
         Box::pin(async move {
             let read = backlog(&self.backend.host, &self.backend.tables, &self.errors);
             let backlog = check.read_disk(read).await.flatten().unwrap_or_default();
-            check.raise(match &backlog.troubles[..] {
+            check.raise(match &backlog.warnings[..] {
                 [] => None,
                 [only] => Some(only.clone()),
                 [first, ..] => Some(format!("{first}. Run `engine payouts check` for more")),

@@ -1,13 +1,13 @@
 //! The balances that the attempts imply, for the bank book's reconciliation.
 
-use crate::{
-    api::until_booked,
+use crate::api::until_booked;
+use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank::Position;
+use holdfast_payouts_state::{
     rails,
     store::{Book, Mark},
     types::{Scheme, Status},
 };
-use holdfast_api::{Backend, Consistency, Problem};
-use holdfast_bank::Position;
 use holdfast_tables::{Reader, SqlError, params};
 
 /// Returns the amount in transit on each rail: what statements show of its attempts, minus what has been paid.

@@ -1,20 +1,24 @@
 //! Proposes commands, for a client or for the worker.
 
-use crate::{
-    Payouts,
-    apply::BATCH_SIZE,
-    command::{Applied, Command, Done, Order, separated},
+use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank::{Importer, Trust};
+use holdfast_bank_state::{command::Operation, line::Filter};
+use holdfast_money::Date;
+use holdfast_payouts_state::{
+    apply::{BATCH_SIZE, Payouts},
+    command::{Command, Done, Order},
     fact::Fact,
-    formats::{ParsedResponse, Response, statement::old_facts},
+    formats::{ParsedResponse, Response},
     interlock::now,
     rails::{MAX_RECORDS, Timetable},
     store,
-    types::{Answer, Rail, time},
+    types::{ImportedResponse, Rail, time},
 };
-use holdfast_api::{Backend, Consistency, Problem};
-use holdfast_bank::{Filter, Importer, Operation, Trust, statement::File};
-use holdfast_money::Date;
-use holdfast_tables::{CallError, Caller, Reader, Service};
+use holdfast_statement::File;
+use holdfast_tables::{
+    Caller, Reader, TableService,
+    rejection::{Applied, separated},
+};
 use std::collections::BTreeSet;
 
 /// The maximum number of errors reported for a bank response.
@@ -114,25 +118,27 @@ impl<'a> Proposer<'a> {
         id: String,
         name: &str,
         response: Response,
-    ) -> Result<Answer, Problem> {
+    ) -> Result<ImportedResponse, Problem> {
         let proposer = self.in_parts().timed(&BTreeSet::new()).await?;
-        let mut record = Answer {
+        let mut record = ImportedResponse {
             id,
             name: name.to_owned(),
             read: time(now(&proposer.backend.host)),
-            ..Answer::default()
+            ..ImportedResponse::default()
         };
         let parsed = match response {
             Response::Facts(parsed) => parsed,
             Response::Statements(files) => proposer.import(files, &mut record).await?,
         };
         proposer.propose_facts(parsed, &mut record).await?;
-        proposer.propose(Order::Answered(record.clone())).await?;
+        proposer
+            .propose(Order::ResponseImported(record.clone()))
+            .await?;
 
         // The file may have explained lines that were waiting.
         let service = Payouts::SCHEMA.name;
         let open = (proposer.backend).read_tables(Consistency::Stale, move |tables| {
-            holdfast_bank::lines(tables, Filter::OpenInAccountsOf(service), 0, 1)
+            holdfast_bank_state::line::lines(tables, Filter::OpenInAccountsOf(service), 0, 1)
         });
         if !open.await?.is_empty() {
             let service = service.to_owned();
@@ -149,7 +155,7 @@ impl<'a> Proposer<'a> {
     async fn import(
         &self,
         files: Vec<File>,
-        record: &mut Answer,
+        record: &mut ImportedResponse,
     ) -> Result<ParsedResponse, Problem> {
         let mut parsed = ParsedResponse {
             format: files
@@ -159,12 +165,6 @@ impl<'a> Proposer<'a> {
             facts: Vec::new(),
             faults: Vec::new(),
         };
-        if !self.importer().is_supported().await? {
-            let not_upgraded = || self.backend.not_applied(CallError::NotUpgraded);
-            parsed.facts = old_facts(&files).ok_or_else(not_upgraded)?;
-            return Ok(parsed);
-        }
-
         for file in files.into_iter().flat_map(split_by_account) {
             match self
                 .importer()
@@ -188,7 +188,7 @@ impl<'a> Proposer<'a> {
     async fn propose_facts(
         &self,
         parsed: ParsedResponse,
-        record: &mut Answer,
+        record: &mut ImportedResponse,
     ) -> Result<(), Problem> {
         let ParsedResponse {
             format,

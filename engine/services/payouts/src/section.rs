@@ -1,5 +1,6 @@
 //! The `[payouts]` section of a node's configuration.
 
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::{collections::BTreeMap, fmt};
 use url::Url;
@@ -21,7 +22,7 @@ pub struct PayoutsSection {
     /// The WebDAV password.
     pub password: Option<Password>,
     /// The maximum size in bytes of an uploaded payout list or bank response file.
-    #[serde(deserialize_with = "holdfast_api::units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub upload_bytes: u64,
     /// Per-account settings for accounts at another bank, keyed by account id. Each table has `outbox`, `inbox`, `user`
     /// and `password`.
@@ -98,50 +99,67 @@ impl PayoutsSection {
         self.enabled && drops.any(|(_, drop)| drop.outbox.or(drop.inbox).is_some())
     }
 
-    /// Validates the section. Returns an error message that names the invalid key, if any.
-    pub fn fault(&self) -> Option<String> {
+    /// Validates the section.
+    ///
+    /// # Errors
+    /// Returns a message that names the invalid key.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         let drops = self.drops();
         let bare =
             |location: &Option<String>| Some(location.as_ref()?.trim_end_matches('/').to_owned());
-        drops.iter().find_map(|(account, drop)| {
-            let table = account
-                .as_ref()
-                .map_or("payouts".to_owned(), |id| format!("payouts.accounts.{id}"));
-            let locations = [("outbox", &drop.outbox), ("inbox", &drop.inbox)];
-            let mut faults = locations.into_iter().filter_map(|(key, location)| {
-                Some(format!("{table}.{key} {}", fault_of(location.as_ref()?)?))
-            });
+        for (account, drop) in &drops {
+            let table = match account {
+                Some(id) => format!("payouts.accounts.{id}"),
+                None => "payouts".to_owned(),
+            };
+            for (key, location) in [("outbox", &drop.outbox), ("inbox", &drop.inbox)] {
+                if let Some(location) = location
+                    && let Err(rule) = validate_location(location)
+                {
+                    return Err(ConfigError::new(format!("{table}.{key} {rule}")));
+                }
+            }
+
             let is_outbox =
                 |(_, other): &(_, DropSection)| bare(&other.outbox) == bare(&drop.inbox);
-            match faults.next() {
-                None if drop.inbox.is_some() && drops.iter().any(is_outbox) => Some(format!(
+            if drop.inbox.is_some() && drops.iter().any(is_outbox) {
+                return Err(ConfigError::new(format!(
                     "{table}.inbox is also an outbox: the node would consume its own files"
-                )),
-                None if drop.user.is_some() != drop.password.is_some() => Some(format!(
-                    "{table}.user and {table}.password must be set together"
-                )),
-                fault => fault,
+                )));
             }
-        })
+            if drop.user.is_some() != drop.password.is_some() {
+                return Err(ConfigError::new(format!(
+                    "{table}.user and {table}.password must be set together"
+                )));
+            }
+        }
+        Ok(())
     }
 }
 
-fn fault_of(location: &str) -> Option<&'static str> {
-    match Url::parse(location) {
-        _ if !location.contains("://") => {
-            let is_bad = location.is_empty()
-                || location.starts_with('~')
-                || location.split('/').any(|part| part == "..");
-            is_bad.then_some("must be a directory without `..` or `~`, or a WebDAV URL")
+/// Validates an outbox or an inbox. The error is the rule that it violates.
+fn validate_location(location: &str) -> Result<(), &'static str> {
+    if !location.contains("://") {
+        if location.is_empty()
+            || location.starts_with('~')
+            || location.split('/').any(|part| part == "..")
+        {
+            return Err("must be a directory without `..` or `~`, or a WebDAV URL");
         }
-        Ok(url) if !matches!(url.scheme(), "http" | "https") => Some(
+        return Ok(());
+    }
+
+    let Ok(url) = Url::parse(location) else {
+        return Err("must be a URL such as https://files.example.org/outbox");
+    };
+    if !matches!(url.scheme(), "http" | "https") {
+        return Err(
             "must be a directory or a WebDAV URL. For SFTP, mount the server with sshfs, or put `rclone serve webdav` \
              in front of it",
-        ),
-        Ok(url) if !url.username().is_empty() || url.password().is_some() => {
-            Some("must not contain a user name or password: set the keys `user` and `password`")
-        }
-        Ok(_) => None,
-        Err(_) => Some("must be a URL such as https://files.example.org/outbox"),
+        );
     }
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err("must not contain a user name or password: set the keys `user` and `password`");
+    }
+    Ok(())
 }

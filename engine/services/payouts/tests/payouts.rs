@@ -83,7 +83,10 @@ fn invalid_outboxes_and_inboxes_are_rejected() {
     ];
     for (settings, expected) in cases {
         let mut section: PayoutsSection = serde_json::from_value(settings).expect("a section");
-        let error = section.fault().unwrap_or_else(|| "valid".to_owned());
+        let error = match section.validate() {
+            Ok(()) => "valid".to_owned(),
+            Err(error) => error.message,
+        };
         assert!(error.starts_with(expected), "{section:?}: {error}");
 
         assert!(section.has_drop());

@@ -5,11 +5,10 @@ mod dates;
 mod numbers;
 
 pub use dates::Day;
-pub use holdfast_tabular::{DateOrder, Mark, Options};
 pub use numbers::{Currencies, Figure, Marks};
 
 use cells::{records, texts};
-use holdfast_tabular::{Rows, Separators, top_lines};
+use holdfast_tabular::{Options, Rows, Separators, top_lines};
 
 /// The maximum decompressed size of a table, in bytes per line that its shape allows.
 const MAX_LINE_BYTES: usize = 512;

@@ -1,12 +1,16 @@
 //! Operations on bank accounts.
 
 use super::{EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, check_id};
-use crate::{Account, Importer, account::Directory, importer::table_options, text::key};
+use crate::{Importer, importer::table_options};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     page::Page,
     show::columns,
     table::{Operation, Reply},
+};
+use holdfast_bank_state::{
+    account::{Account, Directory},
+    text::key,
 };
 use holdfast_money::Currency;
 use http::Method;
@@ -21,7 +25,6 @@ const MAX_OPTION: usize = 2_000;
 /// clears an option of the layout.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BankAccount {
     /// The id. The account's balance is in the ledger account `assets:bank:<id>`.
     pub id: String,
@@ -122,7 +125,7 @@ async fn list(context: RequestContext<'_>, _: EmptyRequest) -> HandlerResult<Pag
 
 async fn set(context: RequestContext<'_>, request: BankAccount) -> HandlerResult<BankAccount> {
     check_id(&request.id)?;
-    let operation = crate::Operation::SetAccount {
+    let operation = holdfast_bank_state::command::Operation::SetAccount {
         id: request.id.clone(),
         number: account_number("number", request.number.as_deref())?,
         currency: request.currency,

@@ -29,7 +29,6 @@ const PARSED_FACTOR: u64 = 20;
 /// The result of importing a statement file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "BankImport")]
-#[non_exhaustive]
 pub struct ImportReply {
     /// The number of booked lines in the file.
     pub lines: u32,
@@ -43,7 +42,7 @@ pub struct ImportReply {
 
 impl ImportReply {
     fn of(import: &Import) -> ImportReply {
-        let lines = import.results.iter().filter(|result| result.place != 0);
+        let lines = import.results.iter().filter(|result| result.row_id != 0);
         ImportReply {
             lines: lines.clone().count() as u32,
             new: lines.clone().filter(|line| line.is_new).count() as u32,
@@ -101,7 +100,7 @@ pub(super) const PATHS: &[Path] = &[Path {
             about: "camt.052, camt.053, camt.054, MT940, MT942, BAI2, OFX or CSV, or a ZIP file of these.",
         }),
         reply: Reply::json::<ImportReply>("The numbers of lines."),
-        refusals: WRITE_ERRORS,
+        errors: WRITE_ERRORS,
         run: |call| Box::pin(import(call)),
     }],
 }];

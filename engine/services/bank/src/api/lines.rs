@@ -1,16 +1,15 @@
 //! Operations on lines and the review queue.
 
 use super::{Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, after_write, parse_amount};
-use crate::{
-    Filter, Imported, Operation as Change, Row, State, Target,
-    command::{Extension, Split},
-    find, lines, row,
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind, RequestContext, Typed, TypedResponse,
     list_request, operations,
     page::{Page, Position},
     table::{Operation, Reply},
+};
+use holdfast_bank_state::{
+    command::{Extension, Imported, Operation as Change, Split, Target},
+    line::{Filter, Row, State, find, lines, row},
 };
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::{Reader, SqlError};
@@ -29,7 +28,6 @@ const MAX_PARTS: usize = 100;
 /// A line of the bank book.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "BankBookLine")]
-#[non_exhaustive]
 pub struct BookLine {
     /// The line id.
     pub id: String,
@@ -73,7 +71,6 @@ pub struct BookLine {
 /// A part of a split line.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "BankBookLinePart")]
-#[non_exhaustive]
 pub struct BookLinePart {
     /// The invoice's number, or the ledger account.
     pub name: String,
@@ -177,7 +174,6 @@ list_request! {
 /// Identifies a line of the bank book.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BookLineName {
     /// The line id.
     pub line: String,
@@ -186,7 +182,6 @@ pub struct BookLineName {
 /// A request to match a line by hand: to payouts, or to invoices and ledger accounts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BookAssignRequest {
     /// The line id.
     pub line: String,
@@ -226,7 +221,7 @@ async fn list(
     let filter = request.state.map_or(Filter::Open, Filter::In);
     let read = move |tables: Reader<'_>, after: Option<After>, limit| {
         let rows = lines(tables, filter, after.map_or(0, |after| after.0), limit)?;
-        let convert = |row: &Row| Ok((row.place, BookLine::of(tables, row)?));
+        let convert = |row: &Row| Ok((row.row_id, BookLine::of(tables, row)?));
         rows.iter().map(convert).collect()
     };
     let (found, next) = context
@@ -262,7 +257,7 @@ async fn changed_line(
     results: &[Imported],
     is_replayed: bool,
 ) -> HandlerResult<BookLine> {
-    let row_id = results[0].place;
+    let row_id = results[0].row_id;
     let line = (context.backend).read_tables(Consistency::Stale, move |tables| {
         BookLine::of(tables, &row(tables, row_id)?)
     });

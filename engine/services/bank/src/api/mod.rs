@@ -12,16 +12,17 @@ pub use lines::BookLine;
 pub use period::unfinished;
 pub use reconcile::wait_until_booked;
 
-use crate::{Bank, Books, account::check_assignable};
+use crate::{Bank, Books};
 use accounts::{Accounts, SetAccount};
 use holdfast_api::{
     Problem, ProblemKind, Scope,
     backend::{COMMAND, READ},
-    table::{Path, Service, joined},
+    table::{Path, Routes, joined},
     typed_paths,
 };
+use holdfast_bank_state::account::check_assignable;
 use holdfast_money::{Currency, Number};
-use holdfast_tables::Fault;
+use holdfast_tables::ApplyError;
 use lines::{Assign, Discard, GetLine, Lines, Rematch, Unmatch};
 use reconcile::Reconcile;
 use rules::{DeleteRule, ListRules, SetRule};
@@ -31,13 +32,13 @@ use std::sync::Arc;
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "bank",
     about: "The bank book: statements, their matches with invoices and payouts, and the review queue. Amounts are \
      decimal strings in major units.",
     paths: &joined::<{ TYPED.len() + import::PATHS.len() }>(TYPED, import::PATHS),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TYPED: &[Path] = typed_paths!("bank":
@@ -104,7 +105,7 @@ impl Parts {
     /// Opens a ledger account that a line is assigned to, and checks that it can take the line.
     async fn open(&self, name: &str, currency: Currency) -> Result<(), Problem> {
         let books = self.books()?;
-        if let Err(Fault::Refused(rejection)) = check_assignable(name) {
+        if let Err(ApplyError::Rejected(rejection)) = check_assignable(name) {
             return Err(rejection.into());
         }
         books.open(name, currency).await

@@ -1,8 +1,12 @@
 //! Lists the work that should be finished before an accounting period is closed.
 
 use super::reconcile::reconciliation;
-use crate::{Account, Books, account};
+use crate::Books;
 use holdfast_api::{Backend, Consistency, Problem};
+use holdfast_bank_state::{
+    account::{self, Account},
+    line::State,
+};
 use holdfast_money::Number;
 use holdfast_tables::{Reader, SqlError};
 
@@ -59,11 +63,16 @@ fn waiting_lines(
 ) -> Result<Vec<String>, SqlError> {
     let sql = "SELECT id, date(day * 86400, 'unixepoch'), amount, count(*) OVER ()
                FROM bank_lines INDEXED BY bank_lines_by_state
-               WHERE state IN (0, 1, 2) AND account = ?1 AND day <= ?2 ORDER BY day, place LIMIT ?3";
-    let lines: Vec<(String, String, i64, i64)> =
-        tables.all(sql, [account.row_id, last_day, MAX_LINES as i64], |row| {
-            row.try_into()
-        })?;
+               WHERE state IN (?4, ?5, ?6) AND account = ?1 AND day <= ?2 ORDER BY day, place LIMIT ?3";
+    let values = [
+        account.row_id,
+        last_day,
+        MAX_LINES as i64,
+        State::Unmatched as i64,
+        State::Contradictory as i64,
+        State::PossibleDuplicate as i64,
+    ];
+    let lines: Vec<(String, String, i64, i64)> = tables.all(sql, values, |row| row.try_into())?;
     let omitted = lines
         .first()
         .map_or(0, |(.., count)| count - lines.len() as i64);

@@ -1,10 +1,15 @@
 //! The report that ties the statements, the ledger, invoices and payouts together.
 
 use super::{EmptyRequest, Parts, READ_ERRORS, READS};
-use crate::{Account, Books, Totals, account, has_pending_entries};
+use crate::Books;
 use holdfast_api::{
     Backend, Consistency, HandlerResult, Problem, RequestContext, operations, show::counted,
     table::Operation,
+};
+use holdfast_bank_state::{
+    account::{self, Account, Totals},
+    entries::has_pending_entries,
+    line::State,
 };
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::{Reader, SqlError};
@@ -17,7 +22,6 @@ const BOOKING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The comparison of the ledger with the records that it must agree with.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct BankReconciliation {
     /// Whether all comparisons agree, no statement is missing, and no line may be a duplicate.
     pub agrees: bool,
@@ -29,7 +33,6 @@ pub struct BankReconciliation {
 
 /// A summary of a bank account's statements.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct BankStatements {
     /// The account's id.
     pub account: String,
@@ -51,7 +54,6 @@ pub struct BankStatements {
 
 /// The balance of a ledger account, and the balance that other records imply. Both are debits minus credits.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct BankComparison {
     /// The ledger account.
     pub ledger_account: String,
@@ -94,10 +96,16 @@ fn summarise(tables: Reader<'_>, account: Account) -> Result<Summary, SqlError> 
         }
         None => totals.lines + account.booked_opening.map_or(0, |(_, amount)| amount),
     };
-    let sql = "SELECT ifnull(-sum(amount * is_booked), 0), count(*), ifnull(sum(state = 2), 0)
-               FROM bank_lines INDEXED BY bank_lines_by_state WHERE state IN (0, 1, 2) AND account = ?1";
+    let sql = "SELECT ifnull(-sum(amount * is_booked), 0), count(*), ifnull(sum(state = ?4), 0)
+               FROM bank_lines INDEXED BY bank_lines_by_state WHERE state IN (?2, ?3, ?4) AND account = ?1";
+    let values = [
+        account.row_id,
+        State::Unmatched as i64,
+        State::Contradictory as i64,
+        State::PossibleDuplicate as i64,
+    ];
     let (suspense, open_lines, possible_duplicates) =
-        tables.one(sql, [account.row_id], |row| row.try_into())?;
+        tables.one(sql, values, |row| row.try_into())?;
     Ok(Summary {
         account,
         totals,

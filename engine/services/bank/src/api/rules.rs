@@ -4,19 +4,18 @@ use super::{
     EmptyRequest, Parts, READ_ERRORS, READS, WRITE_ERRORS, WRITES, accounts::account_number,
     after_write, check_id, parse_amount,
 };
-use crate::command::Extension;
-use crate::{
-    Filter, Rules, State,
-    account::Directory,
-    lines,
-    rules::{self, Direction, Rule, RuleCommand, RuleSet},
-    text::key,
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     page::Page,
     show::columns,
     table::{Operation, Reply},
+};
+use holdfast_bank_state::{
+    account::Directory,
+    command::Extension,
+    line::{Filter, State, lines},
+    rules::{self, Direction, Rule, RuleCommand, RuleSet, Rules},
+    text::key,
 };
 use holdfast_money::Currency;
 use holdfast_tables::Reader;
@@ -32,7 +31,6 @@ const PAGE: usize = 200;
 /// A rule that assigns recurring bank lines to a ledger account. A line must meet all of its conditions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BankRule {
     /// The rule's id.
     pub id: String,
@@ -61,7 +59,6 @@ pub struct BankRule {
 /// Identifies a rule.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BankRuleName {
     /// The rule's id.
     pub id: String,
@@ -168,10 +165,10 @@ async fn match_waiting(context: &RequestContext<'_>) -> Result<(), Problem> {
             for row in rows.iter().filter(|row| row.is_undecided()) {
                 let currency = row.account(tables)?.currency;
                 if !rules.matching(row.line(), currency).is_empty() {
-                    matching.push(row.place);
+                    matching.push(row.row_id);
                 }
             }
-            Ok((matching, rows.last().map(|row| row.place)))
+            Ok((matching, rows.last().map(|row| row.row_id)))
         };
         let (matching, last) = context
             .backend

@@ -42,7 +42,6 @@ pub fn check_assignable(name: &str) -> Applied {
 pub struct Account {
     /// The row id, or 0 until the account is stored.
     #[serde(skip)]
-    #[doc(hidden)]
     pub row_id: i64,
     /// The id, which also names its ledger accounts.
     pub id: String,
@@ -53,20 +52,16 @@ pub struct Account {
     /// The currency.
     pub currency: Currency,
     /// The saved options for reading its CSV files.
-    #[doc(hidden)]
     pub layout: BTreeMap<String, String>,
-    #[doc(hidden)]
+    /// The balances and the sum of the imported lines.
     pub totals: Totals,
     /// The date and amount with which the opening balance is in the ledger.
-    #[doc(hidden)]
     pub booked_opening: Option<(Date, i64)>,
     /// Whether the user keeps the opening balance, as was necessary before data version 20.
     pub(crate) skips_opening: bool,
     /// The last closing balance that the owner booked before data version 20.
-    #[doc(hidden)]
     pub old_closing: Option<Balance>,
     /// The number of entries that belong to no line.
-    #[doc(hidden)]
     pub entries: u32,
 }
 
@@ -93,7 +88,7 @@ pub struct Balance {
 }
 
 impl Account {
-    #[doc(hidden)]
+    /// Creates an account that is not stored yet.
     pub fn new(id: String, number: Option<String>, currency: Currency) -> Account {
         Account {
             row_id: 0,
@@ -111,13 +106,11 @@ impl Account {
     }
 
     /// Returns the ledger account that mirrors the statements.
-    #[doc(hidden)]
     pub fn ledger_account(&self) -> String {
         format!("{BANK_PREFIX}{}", self.id)
     }
 
     /// Returns the ledger account of the lines that wait for review.
-    #[doc(hidden)]
     pub fn suspense_account(&self) -> String {
         format!("{SUSPENSE_PREFIX}{}", self.id)
     }
@@ -128,7 +121,7 @@ impl Account {
         known_number.is_some_and(|known_number| is_same_account(known_number, number))
     }
 
-    #[doc(hidden)]
+    /// Inserts or updates the account.
     pub fn save(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
         let body = json(self);
         if self.row_id == 0 {
@@ -142,7 +135,6 @@ impl Account {
     }
 
     /// Returns the sum of the booked lines that are dated in a range of days.
-    #[doc(hidden)]
     pub fn sum(&self, tables: Reader<'_>, first: i64, last: i64) -> Result<i64, SqlError> {
         let sql = "SELECT ifnull(sum(amount), 0) FROM bank_lines
                    WHERE account = ?1 AND is_booked AND day BETWEEN ?2 AND ?3";
@@ -150,7 +142,6 @@ impl Account {
     }
 
     /// Returns the totals, without the lines that are dated outside the period of the balances.
-    #[doc(hidden)]
     pub fn covered_totals(&self, tables: Reader<'_>) -> Result<Totals, SqlError> {
         let mut totals = self.totals;
         if let (Some(opening), Some(closing)) = (totals.opening, totals.closing) {
@@ -179,11 +170,13 @@ fn from_row(row: &holdfast_tables::Row<'_>) -> Result<Account, SqlError> {
     })
 }
 
+/// Reads all accounts, ordered by id.
 pub fn all(tables: Reader<'_>) -> Result<Vec<Account>, SqlError> {
     let sql = "SELECT place, body FROM bank_accounts ORDER BY id";
     tables.all(sql, [], from_row)
 }
 
+/// Reads the account with this row id.
 pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Account, SqlError> {
     let sql = "SELECT place, body FROM bank_accounts WHERE place = ?1";
     tables.one(sql, [row_id], from_row)
@@ -211,6 +204,7 @@ pub struct Directory {
 }
 
 impl Directory {
+    /// Reads the stored accounts, and those in the participants' settings.
     pub fn read(
         tables: Reader<'_>,
         participants: &[Box<dyn Participant>],
@@ -265,6 +259,7 @@ impl Directory {
         default.or(first).unwrap_or(Currency::EUR)
     }
 
+    /// Finds an account. A currency code also names the default account in that currency, even if it is not stored yet.
     pub fn by_id(&self, id: &str) -> Option<Account> {
         let found = self.accounts.iter().find(|account| account.id == id);
         found.cloned().or_else(|| {
@@ -368,6 +363,7 @@ impl Directory {
         })
     }
 
+    /// Rejects the command if no further account is allowed.
     pub fn check_capacity(&self) -> Applied {
         if self.accounts.len() >= MAX_ACCOUNTS {
             return Err(conflict(format!(
@@ -381,6 +377,7 @@ impl Directory {
         self.default.as_ref()?.number.clone()
     }
 
+    /// Returns the accounts in a currency.
     pub fn in_currency(&self, currency: Currency) -> Vec<&Account> {
         let accounts = self.accounts.iter();
         accounts

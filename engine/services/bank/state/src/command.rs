@@ -70,7 +70,6 @@ pub enum Operation {
 /// cannot gain variants. All but `Matching` replace the command's operation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum Extension {
     /// Applies the command's operation with the matching of data version 30.
@@ -114,20 +113,17 @@ pub struct FileBatch {
 /// The account of a statement, as the file and the client identify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountRef {
-    #[doc(hidden)]
+    /// The account id that the client has given.
     pub id: Option<String>,
-    #[doc(hidden)]
+    /// The IBAN or account number in the file.
     pub number: Option<String>,
-    #[doc(hidden)]
+    /// The currency.
     pub currency: Currency,
     /// Whether the format can identify an account by its IBAN.
-    #[doc(hidden)]
     pub may_be_iban: bool,
     /// Whether to reject a number even if the user has given none to compare it with.
-    #[doc(hidden)]
     pub must_be_known: bool,
     /// Whether the client lacks the permission to report on an account that a participant owns.
-    #[doc(hidden)]
     pub is_restricted: bool,
 }
 
@@ -136,6 +132,7 @@ pub struct AccountRef {
 pub struct Report {
     /// The format, unless the line predates the bank book.
     pub format: Option<Format>,
+    /// The booking.
     #[serde(flatten)]
     pub line: Line,
     /// Whether a statement must still confirm the line.
@@ -144,6 +141,7 @@ pub struct Report {
     /// Whether the account's owner must ignore the report, because its source is not trusted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_restricted: bool,
+    /// The balances around the line, if the file states them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balances: Option<RunningBalances>,
 }
@@ -173,7 +171,7 @@ pub enum Target {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Imported {
     /// The row id, or 0 for a balance or a step of a migration.
-    pub place: i64,
+    pub row_id: i64,
     /// Whether the bank book did not have the line.
     pub is_new: bool,
     /// Whether the command has created, confirmed or matched it.
@@ -185,7 +183,7 @@ pub struct Imported {
 impl Imported {
     /// A change that concerns no line.
     pub(crate) const CHANGE: Imported = Imported {
-        place: 0,
+        row_id: 0,
         is_new: false,
         is_changed: true,
         is_open: false,

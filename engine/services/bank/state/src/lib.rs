@@ -5,8 +5,7 @@
 //! - A line has at most one match, whose postings and split parts add up to the line's amount.
 //! - Entries are only added. A change to a line is booked as the difference to its earlier entries.
 //!
-//! `holdfast-bank` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
+//! `holdfast-bank` has the handlers.
 
 pub mod account;
 pub mod apply;
@@ -18,8 +17,7 @@ pub mod participant;
 pub mod rules;
 pub mod text;
 
-pub use account::{Account, Balance, Totals, totals};
-pub use holdfast_statement as statement;
+use account::{Account, Balance, Totals, totals};
 
 use command::{AccountRef, Command, Imported, Operation, Target};
 use line::{Row, State};
@@ -29,6 +27,7 @@ pub const SINCE: u32 = 20;
 /// The data version that introduced splits, rules and batches.
 pub const EXTENDED_SINCE: u32 = 30;
 
+/// Encodes a value as JSON.
 pub fn json(value: &impl serde::Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")
 }

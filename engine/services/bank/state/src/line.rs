@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BankBookLineState")]
-#[non_exhaustive]
 pub enum State {
     /// It matches nothing for certain.
     Unmatched = 0,
@@ -52,12 +51,12 @@ impl State {
 pub struct Row {
     /// The row id, or 0 until the line is stored.
     #[serde(skip)]
-    pub place: i64,
+    pub row_id: i64,
     /// The id.
     pub id: String,
-    #[doc(hidden)]
+    /// The row id of its account.
     pub account: i64,
-    #[doc(hidden)]
+    /// The id of the file that first reported it.
     pub file: i64,
     /// The report of each format. The first one is authoritative.
     pub(crate) reports: Vec<Report>,
@@ -91,13 +90,11 @@ pub struct Row {
     pub(crate) is_frozen: bool,
     /// The id of the line's reversal, or of the line that it reverses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub counterpart: Option<String>,
     /// The credits that the line's entries have made, if it is booked. Empty stands for the suspense account.
-    #[doc(hidden)]
     pub booked: Option<Vec<(String, i64)>>,
     pub(crate) revision: u32,
-    #[doc(hidden)]
+    /// The number of ledger entries that it has had.
     pub entries: u32,
 }
 
@@ -112,10 +109,10 @@ pub(crate) fn total(amounts: &[(String, i64)]) -> i64 {
 }
 
 impl Row {
-    #[doc(hidden)]
+    /// Creates a line that is not stored yet.
     pub fn new(id: String, account: &Account, file: i64, report: Report) -> Row {
         Row {
-            place: 0,
+            row_id: 0,
             id,
             account: account.row_id,
             file,
@@ -216,7 +213,7 @@ impl Row {
         self.review = Some(review);
     }
 
-    #[doc(hidden)]
+    /// Inserts or updates the line.
     pub fn save(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
         let line = self.line();
         let reports = self.reports.iter();
@@ -224,7 +221,7 @@ impl Row {
             .filter(|report| report.line.date == line.date)
             .fold(0, |bits, report| bits | format_bit(report.format));
         let values = params![
-            (self.place != 0).then_some(self.place),
+            (self.row_id != 0).then_some(self.row_id),
             self.id,
             self.account,
             line.date.number(),
@@ -241,8 +238,8 @@ impl Row {
                    ON CONFLICT (place) DO UPDATE
                    SET day = ?4, formats = ?7, is_booked = ?8, state = ?9, service = ?10, is_dismissed = ?11, body = ?12";
         let inserted = change.insert(sql, values)?;
-        if self.place == 0 {
-            self.place = inserted;
+        if self.row_id == 0 {
+            self.row_id = inserted;
         }
         Ok(())
     }
@@ -251,7 +248,7 @@ impl Row {
 /// Decodes a row of `place, body`.
 pub fn from_row(row: &holdfast_tables::Row<'_>) -> Result<Row, SqlError> {
     Ok(Row {
-        place: row.get(0)?,
+        row_id: row.get(0)?,
         ..column(row, 1)?
     })
 }
@@ -296,10 +293,10 @@ pub fn lines(
     limit: usize,
 ) -> Result<Vec<Row>, SqlError> {
     macro_rules! select {
-        ($condition:literal $(, $value:expr)?) => {
+        ($condition:literal $(, $value:expr)*) => {
             tables.all(
                 concat!("SELECT place, body FROM bank_lines ", $condition, " AND place > ?1 ORDER BY place LIMIT ?2"),
-                params![after, limit as i64 $(, $value)?],
+                params![after, limit as i64 $(, $value)*],
                 from_row,
             )
         };
@@ -307,20 +304,20 @@ pub fn lines(
 
     match filter {
         Filter::All => select!("WHERE TRUE"),
-        Filter::Open => select!("INDEXED BY bank_lines_by_state WHERE state IN (0, 1, 2)"),
+        Filter::Open => select!("INDEXED BY bank_lines_by_state WHERE state IN (?3, ?4, ?5)", State::Unmatched as i64, State::Contradictory as i64, State::PossibleDuplicate as i64),
         Filter::In(state) => select!("WHERE state = ?3", state as i64),
         Filter::OpenInAccountsOf(owner) => select!(
             "INDEXED BY bank_lines_by_state
-             WHERE state IN (0, 1, 2) AND account IN (SELECT place FROM bank_accounts WHERE owner = ?3)",
-            owner
+             WHERE state IN (?4, ?5, ?6) AND account IN (SELECT place FROM bank_accounts WHERE owner = ?3)",
+            owner, State::Unmatched as i64, State::Contradictory as i64, State::PossibleDuplicate as i64
         ),
         Filter::QueueOf(service) => select!(
             "INDEXED BY bank_lines_by_state
-             WHERE state IN (0, 2) AND (service = ?3 OR state = 2 AND amount > 0) AND NOT is_dismissed",
-            service
+             WHERE state IN (?4, ?5) AND (service = ?3 OR state = ?5 AND amount > 0) AND NOT is_dismissed",
+            service, State::Unmatched as i64, State::PossibleDuplicate as i64
         ),
         Filter::MatchedBy(service) => {
-            select!("WHERE state = 3 AND service = ?3 AND NOT is_dismissed", service)
+            select!("WHERE state = ?4 AND service = ?3 AND NOT is_dismissed", service, State::Matched as i64)
         }
         Filter::Dismissed => select!("WHERE is_dismissed"),
     }
@@ -329,7 +326,13 @@ pub fn lines(
 /// Counts the open lines of the accounts that a participant owns, up to 10,000.
 pub fn count_open(tables: Reader<'_>, owner: &str) -> Result<u64, SqlError> {
     let sql = "SELECT count(*) FROM (SELECT 1 FROM bank_accounts a CROSS JOIN bank_lines l INDEXED BY bank_lines_by_state
-               WHERE a.owner = ?1 AND l.state IN (0, 1, 2) AND l.account = a.place LIMIT 10000)";
-    let count: i64 = tables.one(sql, [owner], |row| row.get(0))?;
+               WHERE a.owner = ?1 AND l.state IN (?2, ?3, ?4) AND l.account = a.place LIMIT 10000)";
+    let values = params![
+        owner,
+        State::Unmatched as i64,
+        State::Contradictory as i64,
+        State::PossibleDuplicate as i64
+    ];
+    let count: i64 = tables.one(sql, values, |row| row.get(0))?;
     Ok(count.cast_unsigned())
 }

@@ -50,17 +50,6 @@ pub trait Participant: Send + Sync + 'static {
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError>;
 
-    /// Like [`match_lines`](Self::match_lines), by the rules of data version 30.
-    fn match_lines_extended(
-        &self,
-        change: &mut Change<'_>,
-        context: &Context<'_>,
-        lines: &[Offer<'_>],
-    ) -> Result<Vec<ExtendedVerdict>, SqlError> {
-        let verdicts = self.match_lines(change, context, lines)?;
-        Ok(verdicts.into_iter().map(ExtendedVerdict::from).collect())
-    }
-
     /// Matches a line to the items that an operator has named.
     fn assign(
         &self,
@@ -122,6 +111,8 @@ pub struct Context<'a> {
     pub data: &'a str,
     /// The account of the lines.
     pub account: &'a Account,
+    /// Whether the command is from before data version 30, and must replay to its old result.
+    pub is_legacy: bool,
 }
 
 /// A bank account in a participant's settings.
@@ -163,39 +154,12 @@ pub enum Verdict {
     Matched(Match),
     /// The line may be its own, but an operator must decide.
     Review(Review),
+    /// Like `Review`, but at most the amount suggests that the line is its own, so a rule may take the line.
+    Suggestion(Review),
     /// The line names one of its payments and contradicts it, for this reason.
     Contradiction(String),
     /// The line does not concern it.
     Unrelated,
-}
-
-/// A verdict, with the strength of its evidence.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ExtendedVerdict {
-    /// The decision.
-    pub verdict: Verdict,
-    /// Whether at most the amount suggests that the line is the participant's. A rule may then take the line.
-    pub is_suggestion: bool,
-}
-
-impl ExtendedVerdict {
-    /// Returns a review that does not keep rules from taking the line.
-    pub fn suggestion(review: Review) -> Self {
-        ExtendedVerdict {
-            verdict: Verdict::Review(review),
-            is_suggestion: true,
-        }
-    }
-}
-
-impl From<Verdict> for ExtendedVerdict {
-    fn from(verdict: Verdict) -> Self {
-        ExtendedVerdict {
-            verdict,
-            is_suggestion: false,
-        }
-    }
 }
 
 /// The items and postings of a matched line.

@@ -8,7 +8,7 @@ use crate::{
 use holdfast_money::Currency;
 use holdfast_statement::Line;
 use holdfast_tables::{
-    Change, Migration, Reader, Schema, Service, SqlError,
+    Change, Migration, Reader, Schema, SqlError, TableService,
     rejection::{Applied, CommandError, conflict, not_found},
 };
 use schemars::JsonSchema;
@@ -20,7 +20,6 @@ const MAX_RULES: i64 = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BankDirection")]
-#[non_exhaustive]
 pub enum Direction {
     /// Money comes in.
     Credit,
@@ -42,21 +41,30 @@ impl Direction {
 /// A ledger account, and the conditions that a line must meet to be assigned to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Rule {
+    /// The id.
     pub id: String,
+    /// The account that matching lines are booked on.
     pub ledger_account: String,
+    /// The currency of the lines.
     pub currency: Currency,
+    /// A phrase in the counterparty's name.
     pub name: Option<String>,
+    /// The counterparty's account.
     pub other_account: Option<String>,
+    /// A phrase in the line's text.
     pub text: Option<String>,
+    /// Whether the money comes in or goes out.
     pub direction: Option<Direction>,
     /// The signed amount in minor units.
     pub amount: Option<i64>,
 }
 
+/// A change to the rules.
 #[derive(Serialize, Deserialize)]
 pub enum RuleCommand {
     /// Creates or replaces a rule.
     Set(Rule),
+    /// Deletes the rule with this id.
     Delete(String),
 }
 
@@ -64,10 +72,10 @@ pub enum RuleCommand {
 /// a newer migration of `bank`.
 pub struct Rules;
 
-impl Service for Rules {
+impl TableService for Rules {
     type Command = RuleCommand;
     type Outcome = ();
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "bank-rules",
@@ -124,6 +132,7 @@ fn phrase(text: &str) -> String {
 pub struct RuleSet(Vec<(Rule, [Option<String>; 2])>);
 
 impl RuleSet {
+    /// Prepares rules.
     pub fn new(rules: Vec<Rule>) -> RuleSet {
         let prepare = |rule: Rule| {
             let phrases = [&rule.name, &rule.text].map(|text| text.as_deref().map(phrase));

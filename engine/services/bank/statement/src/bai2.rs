@@ -174,9 +174,7 @@ fn physical_records(line: &str, lines: usize) -> Vec<&str> {
 }
 
 fn records(text: &str) -> Result<VecDeque<Record<'_>>, StatementError> {
-    let text = text
-        .trim_start_matches('\u{feff}')
-        .trim_end_matches(|c: char| c.is_whitespace() || c.is_control());
+    let text = text.trim_end_matches(|c: char| c.is_whitespace() || c.is_control());
     let separator = if text.contains('\n') { '\n' } else { '\r' };
     let lines = text.split(separator).count();
     let mut records: VecDeque<Record> = VecDeque::new();

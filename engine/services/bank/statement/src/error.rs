@@ -6,7 +6,6 @@ use holdfast_money::{Currency, table::SheetError};
 
 /// An error that causes a whole file or archive to be rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum StatementError {
     /// An XML file is invalid.
     #[error(transparent)]

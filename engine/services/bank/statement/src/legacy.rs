@@ -13,7 +13,6 @@ const PAYOUTS_TEXT: usize = 500;
 
 /// How invoices identify a line within one format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct InvoiceKey {
     /// A hash of the account, the date, the amount, and the bank's reference or else the content.
     pub hash: u128,

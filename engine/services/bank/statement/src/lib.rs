@@ -28,7 +28,6 @@ pub const MAX_TEXT: usize = 2_000;
 
 /// The format of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Format {
     /// An ISO 20022 intraday report.
     #[serde(rename = "camt.052")]
@@ -80,7 +79,6 @@ impl fmt::Display for Format {
 
 /// How to read a file that does not say so itself.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Options {
     /// The currency of amounts for which the file names none.
     pub currency: Currency,
@@ -100,7 +98,6 @@ impl Options {
 
 /// A file, or one member of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct File {
     /// A hash of the content.
     pub hash: u128,
@@ -125,7 +122,6 @@ impl File {
 
 /// The bookings of one account in one currency.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Statement {
     /// The IBAN or account number, as the file gives it.
     pub account: Option<String>,
@@ -159,7 +155,6 @@ impl Statement {
 
 /// The balance of an account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Balance {
     /// The amount in minor units, negative if the account is overdrawn.
     pub amount: i64,
@@ -169,7 +164,6 @@ pub struct Balance {
 
 /// A payment that the bank has booked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Line {
     /// The booking date.
     pub date: Date,
@@ -212,7 +206,6 @@ pub struct Line {
 
 /// A booking that gives several lines.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BatchEntry {
     /// Its number among the file's batches.
     pub number: u32,
@@ -243,7 +236,6 @@ impl Line {
 
 /// The reason for a return, as far as the bank gives one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Return {
     /// The ISO 20022 reason code, such as AC04.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,10 +5,8 @@ use clap::Args;
 use holdfast_api::{Typed, typed::members};
 use holdfast_host::Host;
 use holdfast_invoice::sheet;
-use holdfast_invoices::{
-    api::{self, GetInvoice, InvoiceRequest, Replace, ReplaceRequest},
-    types::Draft,
-};
+use holdfast_invoices::api::{self, GetInvoice, InvoiceRequest, Replace, ReplaceRequest};
+use holdfast_invoices_state::types::Draft;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::{

@@ -14,8 +14,9 @@ use holdfast_client::{Call, Effect};
 use holdfast_host::Host;
 use holdfast_invoices::{
     api::{GetInvoice, ImportStatement, InvoiceRequest, LOGO_PATH, MAX_LOGO_BYTES, StatementReply},
-    render::{self, Export, FallbackFonts, Finding, Format, Verdict},
+    render::{self, Export, Finding, Format, Verdict},
 };
+use holdfast_paper::FallbackFonts;
 use http::Method;
 use serde_json::json;
 use std::{
@@ -145,7 +146,7 @@ impl Target {
             for font in &self.fonts {
                 fonts.add(contents(font)?).map_err(about(font))?;
             }
-            let bytes = render::convert_with(&contents(source)?, format, fonts);
+            let bytes = render::convert(&contents(source)?, format, fonts);
             (bytes.map_err(about(source))?, source.with_extension("pdf"))
         } else {
             let (bytes, number) = self.fetch(format_name, host, connection).await?;
@@ -272,7 +273,10 @@ fn read(file: &Path, connection: &Connection) -> Result<(), Failure> {
     Ok(if connection.json {
         print_json(&render::read(&bytes).map_err(about(file))?)
     } else {
-        io::stdout().write_all(&render::convert(&bytes, Format::Text).map_err(about(file))?)
+        io::stdout().write_all(
+            &render::convert(&bytes, Format::Text, FallbackFonts::default())
+                .map_err(about(file))?,
+        )
     }?)
 }
 

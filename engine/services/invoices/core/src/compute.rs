@@ -1,10 +1,7 @@
 //! Invoice arithmetic: computes lines, VAT and totals from quantities, prices and rates.
 
-use crate::{
-    Adjustment, Category, Currency, Gross, Line, MAX_AMOUNT, NamedRate, Number, Tax, TaxTotal,
-    Totals, allocate,
-    money::{rounded, whole},
-};
+use crate::{Adjustment, Category, Gross, Line, NamedRate, Tax, TaxTotal, Totals};
+use holdfast_money::{Currency, MAX_AMOUNT, Number, allocate, rounded, whole};
 use rust_decimal::Decimal;
 use std::collections::{BTreeMap, BTreeSet};
 

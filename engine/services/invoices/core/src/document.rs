@@ -1,6 +1,6 @@
 //! An invoice or a credit note, modelled on EN 16931. Comments cite the standard's business terms (BT) and groups (BG).
 
-use crate::{Currency, Date, Number, Period};
+use holdfast_money::{Currency, Date, Number, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -20,8 +20,6 @@ mod syntax;
 mod unit;
 mod xml;
 
-use holdfast_money::{self as money, table, text};
-
 pub use compute::{
     Basis, Computed, Item, Prices, Reduction, Size, TooLarge, compute, compute_with,
 };
@@ -29,7 +27,6 @@ pub use document::{
     Address, Adjustment, Category, DirectDebit, Document, Foreign, Gross, Kind, Language, Line,
     Party, Payment, Preceding, Tax, TaxTotal, Totals,
 };
-pub use holdfast_money::{Currency, Date, Interval, MAX_AMOUNT, Number, Period, allocate, iban};
 pub use read::read;
 pub use supplement::{Collection, NamedRate, Paper, Profile, Supplement, sales_tax_name};
 pub use unit::unit_code;

@@ -1,6 +1,7 @@
 //! Bank statements as a flat list of lines with ids. [`holdfast_statement`] reads the files.
 
-use crate::{Currency, Date, Number, ReadError, iban, table::SheetError};
+use crate::ReadError;
+use holdfast_money::{Currency, Date, Number, iban, table::SheetError};
 use holdfast_statement::{self as reader, Format, InvoiceKey, Options, Statement};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! The content of an invoice that [`Document`] has no fields for.
 
-use crate::{Category, Currency, Document, Number, Tax, TaxTotal, money::whole};
+use crate::{Category, Document, Tax, TaxTotal};
+use holdfast_money::{Currency, Number, whole};
 use rust_decimal::Decimal;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// Settings of a document for sellers outside the euro area, and for the profiles of e-invoices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Supplement {
     /// The paper size. Defaults to the usual one in the seller's country.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,7 +72,6 @@ impl Supplement {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "InvoiceCollection")]
-#[non_exhaustive]
 pub enum Collection {
     /// The buyer transfers the amount to the seller's account.
     #[default]
@@ -85,7 +84,6 @@ pub enum Collection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "InvoicePaper")]
-#[non_exhaustive]
 pub enum Paper {
     /// 210 × 297 mm.
     A4,
@@ -109,7 +107,6 @@ impl Paper {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "InvoiceProfile")]
-#[non_exhaustive]
 pub enum Profile {
     /// The European standard itself.
     #[default]
@@ -155,7 +152,6 @@ pub fn sales_tax_name(country: &str) -> Option<&'static str> {
 
 /// A standard rate that is booked under a name, or that consists of several taxes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NamedRate {
     /// The rate in percent: the sum of the parts, if there are any.
     pub percent: Number,

@@ -1,9 +1,10 @@
 //! Logic shared by the UBL and CII readers and writers.
 
 use crate::{
-    Adjustment, Category, Collection, Currency, Date, DirectDebit, Document, Foreign, Kind,
-    Language, Line, Number, Party, Period, Profile, ReadError, Supplement, Tax, xml::Element,
+    Adjustment, Category, Collection, DirectDebit, Document, Foreign, Kind, Language, Line, Party,
+    Profile, ReadError, Supplement, Tax, xml::Element,
 };
+use holdfast_money::{Currency, Date, Number, Period};
 
 /// The UNTDID 4461 code for an unspecified payment means.
 pub(crate) const ANY_MEANS: &str = "1";

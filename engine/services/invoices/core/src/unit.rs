@@ -1,6 +1,6 @@
 //! Units of measure (UN/ECE recommendations 20 and 21).
 
-use crate::text::{Vocabulary, key};
+use holdfast_text::{Vocabulary, key};
 use std::sync::LazyLock;
 
 /// Unit codes with their English, German and French names.

@@ -1,6 +1,6 @@
 //! XML helpers for invoices and statements: lookup by local element name, errors with locations, and the output style.
 
-use crate::{Currency, Date, Number};
+use holdfast_money::{Currency, Date, Number};
 use holdfast_xml::{Options, Parser, Style, Writer};
 use std::str::FromStr;
 

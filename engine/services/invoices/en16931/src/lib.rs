@@ -141,7 +141,6 @@ impl Report {
 
 /// The result of checking an invoice against the profile that it claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Verdict {
     /// The violations.
     pub report: Report,

@@ -1,7 +1,8 @@
 //! Localised formatting of numbers, amounts and dates, using no-break spaces.
 
 use crate::words;
-use holdfast_invoice::{Currency, Date, Language, Number, Period};
+use holdfast_invoice::Language;
+use holdfast_money::{Currency, Date, Number, Period};
 
 const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",

@@ -87,7 +87,7 @@ pub enum PaperError {
     Encrypted,
     /// The PDF is corrupt.
     #[error("the PDF is corrupt: {0}")]
-    Damaged(String),
+    Corrupt(String),
     /// A stream in the PDF is too large when decompressed.
     #[error("a stream in the PDF decompresses to more than {limit} bytes")]
     TooLarge {
@@ -138,7 +138,6 @@ impl FallbackFonts {
 
 /// A PDF, and what it cannot show.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Pdf {
     /// The file.
     pub bytes: Vec<u8>,
@@ -152,7 +151,8 @@ pub struct Pdf {
 /// # Errors
 /// [`PaperError::Write`] if the result would not be valid PDF/A. No document is known to cause that.
 pub fn pdf(document: &Document, extras: &Extras<'_>) -> Result<Vec<u8>, PaperError> {
-    let (supplement, fonts) = Default::default();
+    let supplement = Supplement::default();
+    let fonts = FallbackFonts::default();
     pdf_with(document, &supplement, extras, &fonts).map(|pdf| pdf.bytes)
 }
 

@@ -6,9 +6,10 @@ use crate::{
     wrap::{hard_lines, one_line},
 };
 use holdfast_invoice::{
-    Address, Adjustment, Category, Collection, Date, Document, Foreign, Kind, Language, Line,
-    Supplement, Tax, TaxTotal, sales_tax_name,
+    Address, Adjustment, Category, Collection, Document, Foreign, Kind, Language, Line, Supplement,
+    Tax, TaxTotal, sales_tax_name,
 };
+use holdfast_money::Date;
 
 /// Countries whose addresses have the postcode after the city and the region.
 const POSTCODE_LAST: [&str; 8] = ["AU", "CA", "GB", "IE", "IN", "JP", "NZ", "US"];

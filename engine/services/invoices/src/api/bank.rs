@@ -1,32 +1,35 @@
 //! Aliases of the bank book's operations, which show only the lines that concern invoices.
 //!
-//! They also serve the lines from before data version 20, and clusters in which a member is that old.
+//! They also serve the lines from before data version 20.
 
 use super::{
-    AtRow, Named, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, command, outcome, propose,
-    read_back, show,
-};
-use crate::{
-    Invoices,
-    command::{Applied, Order},
-    store::{self, column, word},
-    types::{BankLine, LineState},
+    AtRow, Named, PAGE, READ_ERRORS, READS, WRITE_ERRORS, WRITES, propose, read_back, show,
 };
 use holdfast_api::{
     Consistency, HandlerResult, Parts, Problem, Query, ReplyBody, RequestContext, Scope,
     TypedResponse,
     call::json_reply,
     list_request, operations,
+    page::Page,
     table::{Call, Operation, Reply},
 };
-use holdfast_bank::{Bank, Filter, Row, State, Target, Trust, api::read_statements};
-use holdfast_invoice::{Number, statement};
-use holdfast_tables::{Caller, Reader, Service, SqlError, params};
+use holdfast_bank::{Bank, Trust, api::read_statements};
+use holdfast_bank_state::{
+    command::Target,
+    line::{Filter, Row, State},
+};
+use holdfast_invoices_state::{
+    apply::Invoices,
+    command::Order,
+    store::{self, column, word},
+    types::{BankLine, LineState},
+};
+use holdfast_tables::{Reader, SqlError, TableService, params, rejection::Applied};
 use http::{Method, Response};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of statement lines per command of an old cluster, and per read.
+/// The maximum number of statement lines per read.
 const LINES_PER_BATCH: usize = 100;
 /// The service's name in the bank book.
 const NAME: &str = Invoices::SCHEMA.name;
@@ -137,9 +140,6 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let backend = call.backend;
     let bank = bank(call.parts);
     let importer = bank.importer(backend, Some(call.caller(&[])?)).await?;
-    if !importer.is_supported().await? {
-        return import_on_old_cluster(call, &body).await;
-    }
 
     let scopes = [TREASURY, holdfast_bank::api::WRITES];
     let has_scope =
@@ -152,7 +152,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let options = bank.options(backend, None).await?;
     let files = read_statements(&mut call, body, options).await?;
     let mut results = importer.import(files, None, trust).await??.results;
-    results.retain(|result| result.place != 0);
+    results.retain(|result| result.row_id != 0);
 
     let mut reply = StatementReply {
         new: 0,
@@ -163,7 +163,7 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         let read = move |tables: Reader<'_>| {
             let mut lines = Vec::new();
             for result in results {
-                let row = holdfast_bank::row(tables, result.place)?;
+                let row = holdfast_bank_state::line::row(tables, result.row_id)?;
                 if is_visible(&row) {
                     lines.push((result.is_new, view(tables, row)?));
                 }
@@ -176,48 +176,6 @@ async fn import(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
         }
     }
     reply.outgoing = (results.len() - reply.lines.len()) as u32;
-    Ok(json_reply(&reply))
-}
-
-/// Imports a statement while a member lacks the bank book.
-async fn import_on_old_cluster(
-    call: Call<'_>,
-    body: &[u8],
-) -> Result<Response<ReplyBody>, Problem> {
-    // Line ids make the import idempotent, and its commands cannot share one idempotency key.
-    let caller = Caller {
-        idempotency: None,
-        ..call.caller(&[])?
-    };
-    let all = statement::read(body).map_err(|error| Problem::bad_request(error.to_string()))?;
-    let mut all: Vec<BankLine> = all.into_iter().map(BankLine::unmatched).collect();
-    // Banks may list the newest line first, but a returned payment must be applied after the original.
-    all.sort_by_key(|line| line.amount <= Number::ZERO);
-    let mut reply = StatementReply {
-        new: 0,
-        outgoing: 0,
-        lines: Vec::new(),
-    };
-    for some in all.chunks(LINES_PER_BATCH) {
-        let command = command(call.backend, Order::Statement(some.to_vec()));
-        reply.new += outcome(
-            call.backend
-                .propose_to::<Invoices>(caller.clone(), &command)
-                .await?,
-        )?
-        .0
-        .done;
-        let ids: Vec<String> = some.iter().map(|line| line.id.clone()).collect();
-        let read_lines = move |tables: Reader<'_>| {
-            ids.iter()
-                .filter_map(|id| old_line(tables, id).transpose())
-                .collect::<Applied<Vec<_>>>()
-        };
-        reply
-            .lines
-            .extend(read_back(call.backend, read_lines).await?);
-    }
-    reply.outgoing = (all.len() - reply.lines.len()) as u32;
     Ok(json_reply(&reply))
 }
 
@@ -290,8 +248,8 @@ async fn bank_lines(
         let mut lines = tables.all(sql, values, |row| Ok((row.get(0)?, column(row, 1)?)))?;
 
         let after = after.saturating_sub(BANK_CURSORS);
-        for row in holdfast_bank::lines(tables, filter, after, limit - lines.len())? {
-            lines.push((BANK_CURSORS + row.place, view(tables, row)?));
+        for row in holdfast_bank_state::line::lines(tables, filter, after, limit - lines.len())? {
+            lines.push((BANK_CURSORS + row.row_id, view(tables, row)?));
         }
         Ok(lines)
     };
@@ -322,16 +280,16 @@ async fn assign(
 ) -> Result<TypedResponse<BankLine>, Problem> {
     let line_id = id.clone();
     let row = (context.backend).read_tables(Consistency::Linearizable, move |tables| {
-        holdfast_bank::find(tables, &line_id)
+        holdfast_bank_state::line::find(tables, &line_id)
     });
     let line = id.clone();
     let is_replayed = if row.await?.as_ref().is_some_and(is_visible) {
         let service = NAME.to_owned();
         let operation = if invoices.is_empty() {
-            holdfast_bank::Operation::Dismiss { line, service }
+            holdfast_bank_state::command::Operation::Dismiss { line, service }
         } else {
             let target = Target::Items(service, invoices);
-            holdfast_bank::Operation::Assign { line, target }
+            holdfast_bank_state::command::Operation::Assign { line, target }
         };
         let importer = bank(context.parts).importer(context.backend, context.caller());
         importer.await?.propose(operation).await?.1
@@ -339,7 +297,7 @@ async fn assign(
         propose(&context, Order::Assign { line, invoices }).await?.1
     };
 
-    let read = move |tables: Reader<'_>| match holdfast_bank::find(tables, &id)? {
+    let read = move |tables: Reader<'_>| match holdfast_bank_state::line::find(tables, &id)? {
         Some(row) => Ok(view(tables, row)?),
         None => Ok(old_line(tables, &id)?
             .expect("a line is deleted only when the bank book takes it over")),

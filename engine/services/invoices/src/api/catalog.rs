@@ -1,26 +1,29 @@
 //! Operations that set, read, list and delete records.
 
 use super::{
-    AtId, Named, PAGE, Page, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose, read,
+    AtId, Named, PAGE, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose, read,
     read_back,
 };
-use crate::{
-    command::{Applied, Order, not_found},
+use crate::upgrader;
+use holdfast_api::{
+    Consistency, Problem, RequestContext, Typed, TypedResponse, operations,
+    page::{ListRequest, Page},
+    show,
+    table::{Operation, Reply},
+    typed::members,
+};
+use holdfast_invoices_state::{
+    command::Order,
     store,
     types::{
         Customer, CustomerRecord, ExchangeRate, Product, RateRecord, Record, SELLER, Seller,
         SellerRecord, Series, TaxRate, Webhook,
     },
-    upgrader,
 };
-use holdfast_api::{
-    Consistency, Problem, RequestContext, Typed, TypedResponse, operations,
-    page::ListRequest,
-    show,
-    table::{Operation, Reply},
-    typed::members,
+use holdfast_tables::{
+    Reader,
+    rejection::{Applied, not_found},
 };
-use holdfast_tables::Reader;
 use http::Method;
 use rand_chacha::rand_core::Rng;
 use schemars::JsonSchema;
@@ -35,11 +38,8 @@ async fn set<R: Record>(
     mut record: R,
 ) -> Result<TypedResponse<R>, Problem> {
     record.tidy().map_err(Problem::bad_request)?;
-    if record.needs_upgrade() {
-        upgrader::require(context.backend).await?;
-    } else if R::KIND == Seller::KIND {
-        let enabled = upgrader::enable_if_supported(&context.backend.tables).await;
-        enabled.map_err(|error| context.backend.not_applied(error))?;
+    if record.needs_upgrade() || R::KIND == Seller::KIND {
+        upgrader::ensure_upgraded(context.backend).await?;
     }
 
     let id = record.id().to_owned();
@@ -163,22 +163,22 @@ pub struct SellerRequest {
 }
 
 operations! {
-    GetSellerRecord: SellerRequest => SellerRecord, at "/v1/invoices/seller", by get_seller,
+    GetSeller: SellerRequest => SellerRecord, at "/v1/invoices/seller", by get_seller,
         Operation::read::<Self>("invoicesSeller", READS, "Show the seller", "The seller.").with_errors(READ_ERRORS).verb("seller", &[]);
 
-    SetSellerRecord: SellerRecord => SellerRecord, at "/v1/invoices/seller", by set,
+    SetSeller: SellerRecord => SellerRecord, at "/v1/invoices/seller", by set,
         setting::<Self>("invoicesSetSeller", "set-seller", "Create or update the seller, the company that issues the invoices");
 
-    SetCustomerRecord: CustomerRecord => CustomerRecord, at "/v1/invoices/customers/{id}", by set,
+    SetCustomer: CustomerRecord => CustomerRecord, at "/v1/invoices/customers/{id}", by set,
         setting::<Self>("invoicesSetCustomer", "set-customer", "Create or update a customer");
 
-    GetCustomerRecord: ReadRequest => CustomerRecord, at "/v1/invoices/customers/{id}", by get,
+    GetCustomer: ReadRequest => CustomerRecord, at "/v1/invoices/customers/{id}", by get,
         read_operation::<Self>("invoicesCustomer", "Show a customer").verb("customer", &[]);
 
     DeleteCustomer: Named => (), at "/v1/invoices/customers/{id}", by delete::<Customer>,
         deleting::<Self>("invoicesDeleteCustomer", "Delete a customer; its invoices are kept").verb("delete-customer", &[]), show: deleted;
 
-    CustomerRecords: ListRequest => Page<CustomerRecord>, at "/v1/invoices/customers", by list,
+    Customers: ListRequest => Page<CustomerRecord>, at "/v1/invoices/customers", by list,
         listing::<Self>("invoicesCustomers", "List customers").verb("customers", &[]),
         header: "ID\tNAME\tCOUNTRY\tEMAIL",
         show: |page| show::columns(&page.items, &["id", "name", "country", "email"]);
@@ -197,13 +197,13 @@ operations! {
         header: "ID\tNAME\tPRICES\tTAX",
         show: |page| show::columns(&page.items, &["id", "name", "prices", "tax"]);
 
-    SetRateRecord: RateRecord => RateRecord, at "/v1/invoices/rates/{id}", by set,
+    SetRate: RateRecord => RateRecord, at "/v1/invoices/rates/{id}", by set,
         setting::<Self>("invoicesSetRate", "set-rate", "Create or update a VAT rate");
 
     DeleteRate: Named => (), at "/v1/invoices/rates/{id}", by delete::<TaxRate>,
         deleting::<Self>("invoicesDeleteRate", "Delete a VAT rate").verb("delete-rate", &[]), show: deleted;
 
-    RateRecords: ListRequest => Page<RateRecord>, at "/v1/invoices/rates", by list,
+    Rates: ListRequest => Page<RateRecord>, at "/v1/invoices/rates", by list,
         listing::<Self>("invoicesRates", "List VAT rates").verb("rates", &[]),
         header: "ID\tPERCENT\tCATEGORY\tCHANGES\tPARTS\tREASON",
         show: |page| show::columns(&page.items, &["id", "percent", "category", "changes", "parts", "reason"]);
@@ -238,27 +238,4 @@ operations! {
         listing::<Self>("invoicesWebhooks", "List webhooks").verb("webhooks", &[]),
         header: "ID\tURL\tEVENTS",
         show: |page| show::columns(&page.items, &["id", "url", "events"]);
-}
-
-operations! {
-    /// [`GetSellerRecord`] without the fields of data version 20.
-    GetSeller: SellerRequest => Seller, at GetSellerRecord::PATH, by get_seller, GetSellerRecord::OPERATION;
-
-    /// [`SetSellerRecord`] without the fields of data version 20.
-    SetSeller: Seller => Seller, at SetSellerRecord::PATH, by set, SetSellerRecord::OPERATION;
-
-    /// [`SetCustomerRecord`] without the fields of data version 20.
-    SetCustomer: Customer => Customer, at SetCustomerRecord::PATH, by set, SetCustomerRecord::OPERATION;
-
-    /// [`GetCustomerRecord`] without the fields of data version 20.
-    GetCustomer: ReadRequest => Customer, at GetCustomerRecord::PATH, by get, GetCustomerRecord::OPERATION;
-
-    /// [`CustomerRecords`] without the fields of data version 20.
-    Customers: ListRequest => Page<Customer>, at CustomerRecords::PATH, by list, CustomerRecords::OPERATION;
-
-    /// [`SetRateRecord`] without the fields of data version 20.
-    SetRate: TaxRate => TaxRate, at SetRateRecord::PATH, by set, SetRateRecord::OPERATION;
-
-    /// [`RateRecords`] without the fields of data version 20.
-    Rates: ListRequest => Page<TaxRate>, at RateRecords::PATH, by list, RateRecords::OPERATION;
 }

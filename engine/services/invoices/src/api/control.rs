@@ -1,11 +1,11 @@
 //! Administrative operations that affect all invoices.
 
 use super::{WRITE_ERRORS, WRITES, propose};
-use crate::command::Order;
 use holdfast_api::{
     HandlerResult, RequestContext, Typed, operations,
     table::{Operation, Reply},
 };
+use holdfast_invoices_state::command::Order;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

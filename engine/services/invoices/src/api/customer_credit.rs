@@ -3,10 +3,13 @@
 use super::{
     InvoiceName, READ_ERRORS, READS, WRITE_ERRORS, WRITES, invoices::change, propose, show,
 };
-use crate::{apply::is_credit_automatic, command::Order, store::word, types::Invoice, upgrader};
+use crate::upgrader;
 use holdfast_api::{
     Consistency, HandlerResult, RequestContext, TypedResponse, operations,
     table::{Operation, Reply},
+};
+use holdfast_invoices_state::{
+    apply::is_credit_automatic, command::Order, store::word, types::Invoice,
 };
 use http::Method;
 use schemars::JsonSchema;
@@ -16,7 +19,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "InvoiceCreditMode")]
-#[non_exhaustive]
 pub enum CreditMode {
     /// Only with `apply-credit`.
     #[default]
@@ -29,7 +31,6 @@ pub enum CreditMode {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceCreditPolicy")]
-#[non_exhaustive]
 pub struct CreditPolicy {
     /// When credit is applied.
     pub mode: CreditMode,
@@ -39,7 +40,6 @@ pub struct CreditPolicy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceCreditPolicyRequest")]
-#[non_exhaustive]
 pub struct CreditPolicyRequest {
     /// `linearizable` sees every write acknowledged before the read began; `stale` reads the node's local state.
     #[serde(default)]
@@ -88,7 +88,7 @@ operations! {
 }
 
 async fn apply_credit(context: RequestContext<'_>, request: InvoiceName) -> HandlerResult<Invoice> {
-    upgrader::require(context.backend).await?;
+    upgrader::ensure_upgraded(context.backend).await?;
     let invoice = request.invoice;
     change(&context, Order::ApplyCredit { invoice }).await
 }
@@ -112,7 +112,7 @@ async fn set_policy(
     context: RequestContext<'_>,
     policy: CreditPolicy,
 ) -> HandlerResult<CreditPolicy> {
-    upgrader::require(context.backend).await?;
+    upgrader::ensure_upgraded(context.backend).await?;
     let order = Order::AutomaticCredit(policy.mode == CreditMode::Automatic);
     let (_, is_replayed) = propose(&context, order).await?;
     Ok(TypedResponse::from(policy).replayed(is_replayed))

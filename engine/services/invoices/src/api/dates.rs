@@ -3,13 +3,13 @@
 //! The ledger moves an entry that is dated in a closed period to the first open day. Its tables are read here, so that a
 //! report has each amount on the same day as the ledger, and so in exactly one period.
 
-use crate::{
+use holdfast_api::{Backend, Consistency, Problem, ProblemKind};
+use holdfast_invoices_state::{
     store::{column, word},
     types::{EventKind, TaskState},
 };
-use holdfast_api::{Backend, Consistency, Problem, ProblemKind};
-use holdfast_invoice::Date;
 use holdfast_ledger_state::Periods;
+use holdfast_money::Date;
 use holdfast_tables::{Reader, Row, SqlError, params};
 use std::{ops::RangeBounds, time::Duration};
 

@@ -4,13 +4,7 @@ use super::{
     ImportStatement, PATH, READ_ERRORS, READS, WRITE_ERRORS, WRITES, command, outcome, outside,
     read,
 };
-use crate::{
-    Invoices,
-    command::Order,
-    render::{self, Export, Format, Verdict},
-    store,
-    types::Draft,
-};
+use crate::render::{self, Export, Format, Verdict};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use holdfast_api::{
@@ -22,6 +16,7 @@ use holdfast_api::{
     },
 };
 use holdfast_invoice::sheet;
+use holdfast_invoices_state::{apply::Invoices, command::Order, store, types::Draft};
 use holdfast_tabular::{Options, help};
 use http::{HeaderValue, Method, Response, StatusCode, header};
 use schemars::JsonSchema;
@@ -54,7 +49,7 @@ pub(super) const fn upload(
             about,
         }),
         reply,
-        refusals: WRITE_ERRORS,
+        errors: WRITE_ERRORS,
         run,
     }
 }
@@ -80,7 +75,7 @@ const FILE: Operation = Operation {
         content: Content::Bytes,
         ..Reply::text("", "The file.")
     },
-    refusals: READ_ERRORS,
+    errors: READ_ERRORS,
     run: |call| Box::pin(file(call)),
 };
 
@@ -135,7 +130,7 @@ pub(super) const PATHS: &[Path] = &[
         template: "/v1/invoices/{invoice}/file",
         parameters: &[Parameter {
             name: "invoice",
-            place: ParameterLocation::Path,
+            location: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The invoice id or number.",
         }],

@@ -3,18 +3,21 @@
 use super::{
     Dependency, READ_ERRORS, READS, WRITE_ERRORS, WRITES, propose, read, read_back, require, show,
 };
-use crate::{
-    apply::{Settlement, SettlementCommand, Settlements},
-    command::{Applied, Order, Outcome, not_found},
-    store::{self, InvoiceRow},
-    types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
-};
 use holdfast_api::{
     Consistency, HandlerFuture, HandlerResult, Problem, RequestContext, Typed, TypedResponse,
     operations,
     table::{Operation, Reply},
 };
-use holdfast_tables::{CallError, Reader, Service};
+use holdfast_invoices_state::{
+    apply::{Settlement, SettlementCommand, Settlements},
+    command::{Order, Outcome},
+    store::{self, InvoiceRow},
+    types::{CreditRequest, Draft, Invoice, PayRequest, check_mail, check_own_id},
+};
+use holdfast_tables::{
+    Reader,
+    rejection::{Applied, not_found},
+};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,7 +67,7 @@ async fn respond(
     let invoice = read_back(context.backend, move |tables| {
         load_invoice(
             tables,
-            store::at(tables, outcome.place)?
+            store::at(tables, outcome.row_id)?
                 .ok_or_else(|| not_found("the draft has since been deleted"))?,
         )
     });
@@ -90,7 +93,7 @@ pub(super) const fn changing<T: Typed>(
     Operation::change::<T>(method, id, WRITES, summary, reply).with_errors(WRITE_ERRORS)
 }
 
-fn row(invoice: &Invoice) -> String {
+pub(super) fn row(invoice: &Invoice) -> String {
     show::row(&invoice.summary)
 }
 
@@ -193,15 +196,11 @@ fn sending(
     }
 }
 
-/// Issues a credit note. Its lines are limited once all members can apply that rule.
+/// Issues a credit note.
 async fn credit(context: RequestContext<'_>, request: CreditRequest) -> HandlerResult<Invoice> {
     request.check().map_err(Problem::bad_request)?;
     require(&context, &[(request.send, Dependency::Mail)])?;
-    match context.backend.tables.require(Settlements::SINCE).await {
-        Ok(()) => settle(&context, Settlement::Credit(request)).await,
-        Err(CallError::NotUpgraded) => change(&context, Order::Credit(request)).await,
-        Err(error) => Err(context.backend.not_applied(error)),
-    }
+    settle(&context, Settlement::Credit(request)).await
 }
 
 operations! {
@@ -225,14 +224,6 @@ operations! {
     Remind: InvoiceName => Invoice, at "/v1/invoices/{invoice}/remind",
         by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Dependency::Mail)]).map(|()| Order::Remind { invoice })),
         changing::<Self>(Method::POST, "invoicesRemind", "Email a reminder for an overdue invoice now").verb("remind", &[]), show: row;
-
-    Pay: PayRequest => Invoice, at "/v1/invoices/{invoice}/payments", by proposing(|_, request| payment(request).map(Order::Pay)),
-        changing::<Self>(Method::POST, "invoicesPay", "Record a full or partial payment")
-            .with_body::<Self>("The payment.").verb("pay", &[]), show: row;
-
-    Refund: PayRequest => Invoice, at "/v1/invoices/{invoice}/refunds", by proposing(|_, request| payment(request).map(Order::Refund)),
-        changing::<Self>(Method::POST, "invoicesRefund", "Record a refund, or reverse an incorrect payment")
-            .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
 
     Collect: InvoiceName => Invoice, at "/v1/invoices/{invoice}/collect",
         by proposing(|context, InvoiceName { invoice }| require(context, &[(true, Dependency::Provider)]).map(|()| Order::Collect { invoice })),

@@ -1,15 +1,17 @@
 //! Operations that list invoices, events and unfinished tasks.
 
-use super::{AtRow, PAGE, Page, READ_ERRORS, READS, show};
-use crate::{
-    query::{self, Filter},
+use super::{AtRow, PAGE, READ_ERRORS, READS, show};
+use crate::query::{self, Filter};
+use holdfast_api::{
+    HandlerResult, RequestContext, list_request, operations,
+    page::{Page, Position},
+    table::Operation,
+};
+use holdfast_invoices_state::{
     store::{self, column, word},
     types::{Event, Status, Summary, Task, TaskState},
 };
-use holdfast_api::{
-    HandlerResult, RequestContext, list_request, operations, page::Position, table::Operation,
-};
-use holdfast_invoice::Date;
+use holdfast_money::Date;
 use holdfast_tables::{Reader, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -23,22 +23,19 @@ pub use bank::{
     Assign, AssignRequest, BankLines, BankLinesRequest, Dismiss, ImportStatement, StatementReply,
 };
 pub use catalog::{
-    CustomerRecords, Customers, DeleteCustomer, DeleteExchangeRate, DeleteProduct, DeleteRate,
-    DeleteWebhook, ExchangeRates, GetCustomer, GetCustomerRecord, GetProduct, GetSeller,
-    GetSellerRecord, Products, RateRecords, Rates, SeriesList, SetCustomer, SetCustomerRecord,
-    SetExchangeRate, SetProduct, SetRate, SetRateRecord, SetSeller, SetSellerRecord, SetSeries,
-    SetWebhook, Webhooks,
+    Customers, DeleteCustomer, DeleteExchangeRate, DeleteProduct, DeleteRate, DeleteWebhook,
+    ExchangeRates, GetCustomer, GetProduct, GetSeller, Products, Rates, SeriesList, SetCustomer,
+    SetExchangeRate, SetProduct, SetRate, SetSeller, SetSeries, SetWebhook, Webhooks,
 };
 pub use control::{NoMembers, Pause, Resume, RetryAll};
 pub use customer_credit::{
     ApplyCredit, CreditMode, CreditPolicy, CreditPolicyRequest, GetCreditPolicy, SetCreditPolicy,
 };
 pub use files::{LOGO_PATH, MAX_LOGO_BYTES};
-pub use holdfast_api::page::Page;
 pub use invoices::{
     Collect, Create, Credit, Delete, DropTasks, Finalize, GetInvoice, InvoiceName, InvoiceRequest,
-    Pay, ReasonRequest, Refund, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest,
-    Void, WriteOff,
+    ReasonRequest, Remind, Replace, ReplaceRequest, Retry, SendInvoice, SendRequest, Void,
+    WriteOff,
 };
 pub use lists::{Events, List, ListInvoices, OpenTask, Tasks, TasksRequest};
 pub use proof::{Proof, Prove, ProvenEntry};
@@ -56,51 +53,44 @@ pub use stripe_payments::{
 pub use subscriptions::{Cancel, CancelRequest, Change, GetSubscription, Subscribe, Subscriptions};
 pub use taxes::{TaxAccount, TaxReport, TaxRow, Taxes, TaxesRequest, tax_values};
 
-use crate::{
-    Invoices, Outside,
-    apply::{Settlements, StripeAccount},
-    command::{Applied, Command, Order, Outcome, separated},
-    mutant::Mutated,
-    upgrade::Upgrade,
-};
+use crate::Outside;
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{COMMAND, CommandResult, READ},
     page::Position,
-    table::{Path, Service, joined},
+    table::{Path, Routes, joined},
     typed_paths,
 };
-use holdfast_tables::Reader;
-use payments::{PayInCurrency, RefundInCurrency};
+use holdfast_invoices_state::{
+    apply::{Invoices, Settlements, StripeAccount},
+    command::{Command, Order, Outcome},
+    upgrade::Upgrade,
+};
+use holdfast_tables::{
+    Reader,
+    rejection::{Applied, separated},
+};
+use payments::{Pay, Refund};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "invoices",
     about: "Invoicing from draft to payment, compliant with EN 16931 and booked in the ledger. Amounts in responses are \
      integers in minor units, such as cents. Amounts in a draft are written as they appear on the invoice.",
     paths: &joined::<{ TYPED.len() + files::PATHS.len() }>(TYPED, files::PATHS),
     foreign: stripe::STRIPE,
-    tables: Some(|services, planted| {
-        let services = services.with(Settlements {
-            mutant: planted.get(),
-        });
-        let services = services.with(StripeAccount {
-            mutant: planted.get(),
-        });
-        let services = services.with(Upgrade);
-        let invoices = Invoices {
-            mutant: planted.get(),
-        };
-        match planted.get().filter(|_| holdfast_planted::ENABLED) {
-            Some(mutant) => services.with(Mutated(invoices, mutant)),
-            None => services.with(invoices),
-        }
+    tables: Some(|services| {
+        services
+            .with(Settlements)
+            .with(StripeAccount)
+            .with(Upgrade)
+            .with(Invoices)
     }),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TYPED: &[Path] = typed_paths!("invoices":
@@ -109,8 +99,8 @@ const TYPED: &[Path] = typed_paths!("invoices":
     Finalize;
     SendInvoice;
     Remind;
-    PayInCurrency;
-    RefundInCurrency;
+    Pay;
+    Refund;
     Collect;
     GetCollection, SetCollection;
     Credit;
@@ -133,13 +123,13 @@ const TYPED: &[Path] = typed_paths!("invoices":
     StripeTransactions;
     Events;
     Tasks;
-    GetSellerRecord, SetSellerRecord;
-    CustomerRecords;
-    GetCustomerRecord, SetCustomerRecord, DeleteCustomer;
+    GetSeller, SetSeller;
+    Customers;
+    GetCustomer, SetCustomer, DeleteCustomer;
     Products;
     GetProduct, SetProduct, DeleteProduct;
-    RateRecords;
-    SetRateRecord, DeleteRate;
+    Rates;
+    SetRate, DeleteRate;
     ExchangeRates;
     SetExchangeRate, DeleteExchangeRate;
     SeriesList;

@@ -1,16 +1,13 @@
 //! Payments and refunds that may name their currency.
 
-use super::{
-    Pay, Refund,
-    invoices::{change, changing, payment, settle},
-};
-use crate::{
+use super::invoices::{change, changing, payment, row, settle};
+use holdfast_api::{HandlerResult, Problem, RequestContext, operations};
+use holdfast_invoices_state::{
     apply::{CurrencyPayment, Settlement},
     command::Order,
     types::{Invoice, Method, Money, PayRequest},
 };
-use holdfast_api::{HandlerResult, Problem, RequestContext, operations};
-use holdfast_invoice::{Currency, Date};
+use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -51,17 +48,17 @@ pub struct PaymentRequest {
 }
 
 operations! {
-    /// [`Pay`] with a currency.
-    PayInCurrency: PaymentRequest => Invoice, at Pay::PATH,
+    /// Records a payment.
+    Pay: PaymentRequest => Invoice, at "/v1/invoices/{invoice}/payments",
         by |context, request| record(context, request, Order::Pay, Settlement::Pay),
         changing::<Self>(http::Method::POST, "invoicesPay", "Record a full or partial payment")
-            .with_body::<Self>("The payment.").verb("pay", &[]), show: Pay::show;
+            .with_body::<Self>("The payment.").verb("pay", &[]), show: row;
 
-    /// [`Refund`] with a currency.
-    RefundInCurrency: PaymentRequest => Invoice, at Refund::PATH,
+    /// Records a refund.
+    Refund: PaymentRequest => Invoice, at "/v1/invoices/{invoice}/refunds",
         by |context, request| record(context, request, Order::Refund, Settlement::Refund),
         changing::<Self>(http::Method::POST, "invoicesRefund", "Record a refund, or reverse an incorrect payment")
-            .with_body::<Self>("The refund.").verb("refund", &[]), show: Refund::show;
+            .with_body::<Self>("The refund.").verb("refund", &[]), show: row;
 }
 
 async fn record(

@@ -1,16 +1,15 @@
 //! Builds an invoice's audit trail and reconciles it with the ledger.
 
 use super::{InvoiceRequest, READ_ERRORS, READS, dates::DatedEntry, outside, read, show};
-use crate::{
-    Books, NotBooked,
+use crate::{Books, NotBooked};
+use holdfast_api::{HandlerResult, RequestContext, TypedResponse, operations, table::Operation};
+use holdfast_invoices_state::{
     apply::{Account, account},
-    command::Applied,
     store,
     types::{Entry, Event, Payment, Summary, Task, TaskState, Work},
 };
-use holdfast_api::{HandlerResult, RequestContext, TypedResponse, operations, table::Operation};
 use holdfast_ledger_state::Periods;
-use holdfast_tables::Reader;
+use holdfast_tables::{Reader, rejection::Applied};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -5,19 +5,19 @@ use super::{
     dates::{BOOKING_TIMEOUT, DatedEntry, POLL_INTERVAL, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
-use crate::{
-    apply::{Account, account},
-    interlock::Interlock,
-    store,
-    types::Summary,
-};
 use holdfast_api::{
     Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::Operation,
 };
 use holdfast_bank::{Position, ProviderPositions};
-use holdfast_invoice::{Currency, Date};
+use holdfast_invoices_state::{
+    apply::{Account, account},
+    interlock::Interlock,
+    store,
+    types::Summary,
+};
 use holdfast_ledger_state::Periods;
+use holdfast_money::{Currency, Date};
 use holdfast_tables::{Reader, SqlError, params};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,6 @@ const BATCH: usize = 1_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceReceivablesRequest")]
-#[non_exhaustive]
 pub struct ReceivablesRequest {
     /// The day at whose end the amounts are taken. Defaults to today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,7 +50,6 @@ pub struct ReceivablesRequest {
 /// Open amounts by the number of days past the due date, as decimals in major units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceAgedAmounts")]
-#[non_exhaustive]
 pub struct AgedAmounts {
     /// The customer id. Absent in totals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,7 +78,6 @@ pub struct AgedAmounts {
 /// The receivables by age.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceReceivablesReport")]
-#[non_exhaustive]
 pub struct ReceivablesReport {
     /// The day at whose end the amounts are taken.
     pub as_of: Date,
@@ -225,7 +222,7 @@ async fn receivables(
     let backend = context.backend;
     let now = backend.host.unix_time().as_nanos();
     let interlock = backend.read_tables(request.consistency, move |tables| {
-        Interlock::read(tables, now, None)
+        Interlock::read(tables, now)
     });
     let as_of = request.as_of.unwrap_or(interlock.await?.today);
 
@@ -313,7 +310,6 @@ fn show_report(report: &ReceivablesReport) -> String {
 ///
 /// # Errors
 /// The tables cannot be read.
-#[doc(hidden)]
 pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
     wait_until_booked(backend).await?;
     open_amounts(backend).await
@@ -323,7 +319,6 @@ pub async fn positions(backend: &Backend) -> Result<Vec<Position>, Problem> {
 ///
 /// # Errors
 /// The tables cannot be read.
-#[doc(hidden)]
 pub async fn stripe_positions(backend: &Backend) -> Result<ProviderPositions, Problem> {
     let Some(balances) = super::stripe_account::Balances::read(backend).await? else {
         return Ok(ProviderPositions::default());

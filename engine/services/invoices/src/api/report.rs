@@ -1,7 +1,7 @@
 //! Paged scans and formatting for reports.
 
 use holdfast_api::{Backend, Consistency, Problem};
-use holdfast_invoice::Currency;
+use holdfast_money::Currency;
 use holdfast_tables::{Reader, SqlError};
 
 /// A table to scan by row id.

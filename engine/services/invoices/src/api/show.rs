@@ -1,11 +1,11 @@
 //! Formats responses as human-readable text.
 
 use super::Proof;
-use crate::{
+use holdfast_api::show::lines;
+use holdfast_invoices_state::{
     store::word,
     types::{BankLine, Subscription, SubscriptionStatus, Summary, Task},
 };
-use holdfast_api::show::lines;
 
 /// Formats an invoice as one line, starting with its number, or its id if it is a draft.
 pub(super) fn row(summary: &Summary) -> String {
@@ -69,7 +69,7 @@ pub(super) fn task(task: &Task) -> String {
     format!(
         "{:7}  {}  {}{}",
         word(&task.state),
-        &holdfast_api::time::format(task.since)[..19],
+        &holdfast_units::time::format(task.since)[..19],
         task.work.name(),
         reason_suffix(&task.reason)
     )

@@ -1,16 +1,14 @@
 //! Receives Stripe's webhook events.
 
-use super::{WRITE_ERRORS, command, outcome, outside, stripe_account};
-use crate::{
-    Invoices, apply::StripeAccount, command::Order, stripe::events, upgrade, upgrader,
-    worker::check_signature,
-};
+use super::{WRITE_ERRORS, outside, stripe_account};
+use crate::worker::check_signature;
 use holdfast_api::{
-    Backend, Consistency, Problem, ProblemKind as P, ReplyBody,
+    Backend, Problem, ProblemKind as P, ReplyBody,
     call::json_reply,
     table::{Access, BodyLimit, Call, Content, Effect, Head, Operation, Path, Reply, RequestBody},
 };
-use holdfast_tables::{CallError, Caller, Service};
+use holdfast_invoices_state::{apply::StripeAccount, stripe::events};
+use holdfast_tables::Caller;
 use http::{Method, Response};
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
@@ -35,7 +33,7 @@ pub(super) const STRIPE: &[Path] = &[Path {
             about: "The event.",
         }),
         reply: Reply::text("application/json", "The event was processed or ignored."),
-        refusals: WRITE_ERRORS,
+        errors: WRITE_ERRORS,
         run: |call| Box::pin(stripe_event(call)),
     }],
 }];
@@ -62,7 +60,7 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
             .swap(now / 60, Ordering::Relaxed)
             != now / 60
         {
-            tracing::warn!(why = reason, "rejected a Stripe event");
+            tracing::warn!(reason, "rejected a Stripe event");
         }
         return Err(Problem::bad_request(format!("event rejected: {reason}")));
     }
@@ -79,7 +77,7 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
     applied.inspect_err(|problem| {
         tracing::warn!(
             event = event["id"].as_str(),
-            why = problem.detail,
+            reason = problem.detail,
             "cannot apply a Stripe event"
         );
     })?;
@@ -89,14 +87,6 @@ async fn stripe_event(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem
 /// Applies an authenticated event. Stripe repeats it after an error.
 async fn apply_event(backend: &Backend, operation: &str, event: &Value) -> Result<(), Problem> {
     let actions = events::actions(event).map_err(rejected)?;
-    if actions.is_empty() {
-        return Ok(());
-    }
-    match backend.tables.require(StripeAccount::SINCE).await {
-        Ok(()) => {}
-        Err(CallError::NotUpgraded) => return apply_undated(backend, operation, event).await,
-        Err(error) => return Err(backend.not_applied(error)),
-    }
 
     // A payment that its invoice has rejected is recorded too, so that it raises the alarm.
     let mut result = Ok(());
@@ -118,34 +108,4 @@ fn caller(operation: &str) -> Caller {
         operation: operation.to_owned(),
         idempotency: None,
     }
-}
-
-/// Applies an event with the commands that members before data version 30 have.
-async fn apply_undated(backend: &Backend, operation: &str, event: &Value) -> Result<(), Problem> {
-    let Some(notice) = events::notice(event).map_err(rejected)? else {
-        return Ok(());
-    };
-    let propose = |order| async move {
-        backend
-            .propose_to::<Invoices>(caller(operation), &command(backend, order))
-            .await
-    };
-
-    let enabled = upgrader::enable_if_supported(&backend.tables).await;
-    enabled.map_err(|error| backend.not_applied(error))?;
-    let mut paid = Ok(());
-    if let Some(order) = events::payment(event, &notice) {
-        paid = outcome(propose(order).await?).map(drop);
-        // Members of older versions can apply the payment, but nothing else.
-        if !backend
-            .read_tables(Consistency::Stale, upgrade::is_upgraded)
-            .await?
-        {
-            return paid;
-        }
-    }
-
-    upgrader::require(backend).await?;
-    outcome(propose(Order::StripeEvent(notice)).await?)?;
-    paid
 }

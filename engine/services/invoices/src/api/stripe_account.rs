@@ -1,10 +1,18 @@
 //! Operations on the Stripe account as a whole, and on the collection method of an invoice.
 
 use super::{
-    AtRow, Dependency, InvoiceRequest, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, read,
+    AtRow, Dependency, InvoiceRequest, PAGE, READ_ERRORS, READS, WRITE_ERRORS, WRITES, read,
     require,
 };
-use crate::{
+use holdfast_api::{
+    Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request,
+    operations,
+    page::Page,
+    table::{Operation, Reply},
+};
+use holdfast_bank::{Position, ProviderPositions};
+use holdfast_invoice::Collection;
+use holdfast_invoices_state::{
     apply::StripeAccount,
     store,
     stripe::{
@@ -12,13 +20,7 @@ use crate::{
         due_lookup,
     },
 };
-use holdfast_api::{
-    Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request,
-    operations,
-    table::{Operation, Reply},
-};
-use holdfast_bank::{Position, ProviderPositions};
-use holdfast_invoice::{Collection, Currency, Date, Number};
+use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::{Reader, SqlError, params};
 use http::Method;
 use schemars::JsonSchema;
@@ -33,7 +35,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceStripeReadRequest")]
-#[non_exhaustive]
 pub struct StripeReadRequest {
     /// Changes the first day whose events, payouts and separate fees are booked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,7 +44,6 @@ pub struct StripeReadRequest {
 /// The result of reading the Stripe account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceStripeStatus")]
-#[non_exhaustive]
 pub struct StripeStatus {
     /// Whether everything up to the request has been read. Otherwise the leader continues in the background.
     pub is_complete: bool,
@@ -68,7 +68,6 @@ list_request! {
 /// A change of the balance at Stripe. Amounts are in major units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceStripeTransaction")]
-#[non_exhaustive]
 pub struct StripeTransaction {
     /// Stripe's id.
     pub id: String,
@@ -100,7 +99,6 @@ pub struct StripeTransaction {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceCollectionMethod")]
-#[non_exhaustive]
 pub struct CollectionMethod {
     /// The invoice id or number.
     pub invoice: String,

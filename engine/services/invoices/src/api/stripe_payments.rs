@@ -1,14 +1,16 @@
 //! Operations that list payments at Stripe, and resolve those that raise the alarm.
 
 use super::{
-    AtRow, PAGE, Page, READ_ERRORS, READS, WRITE_ERRORS, WRITES, invoices::change, propose, show,
+    AtRow, PAGE, READ_ERRORS, READS, WRITE_ERRORS, WRITES, invoices::change, propose, show,
 };
-use crate::{command::Order, store, stripe::Tracked, types::Invoice, upgrader};
+use crate::upgrader;
 use holdfast_api::{
     HandlerResult, Problem, RequestContext, TypedResponse, list_request, operations,
+    page::Page,
     table::{Operation, Reply},
 };
-use holdfast_invoice::{Currency, Number};
+use holdfast_invoices_state::{command::Order, store, stripe::Tracked, types::Invoice};
+use holdfast_money::{Currency, Number};
 use holdfast_tables::{Reader, Row, SqlError};
 use http::Method;
 use schemars::JsonSchema;
@@ -26,7 +28,6 @@ list_request! {
 /// A payment as Stripe has reported it. Amounts are in major units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceStripePayment")]
-#[non_exhaustive]
 pub struct StripePayment {
     /// The id of the payment intent, or of a charge that has none.
     pub id: String,
@@ -54,7 +55,6 @@ pub struct StripePayment {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceStripeAssignRequest")]
-#[non_exhaustive]
 pub struct StripeAssignRequest {
     /// The id of the payment intent or the charge.
     pub payment: String,
@@ -66,7 +66,6 @@ pub struct StripeAssignRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceStripeDismissRequest")]
-#[non_exhaustive]
 pub struct StripeDismissRequest {
     /// The id of the payment intent or the charge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,7 +78,6 @@ pub struct StripeDismissRequest {
 /// The result of dismissing Stripe payments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceStripeDismissal")]
-#[non_exhaustive]
 pub struct StripeDismissal {
     /// The number of payments that were dismissed.
     pub dismissed: u32,
@@ -207,7 +205,7 @@ async fn assign(
     context: RequestContext<'_>,
     request: StripeAssignRequest,
 ) -> HandlerResult<Invoice> {
-    upgrader::require(context.backend).await?;
+    upgrader::ensure_upgraded(context.backend).await?;
     let StripeAssignRequest { payment, invoice } = request;
     change(&context, Order::StripeAssign { payment, invoice }).await
 }
@@ -221,7 +219,7 @@ async fn dismiss(
         return Err(Problem::bad_request("specify either `payment` or `all`"));
     }
 
-    upgrader::require(context.backend).await?;
+    upgrader::ensure_upgraded(context.backend).await?;
     let (outcome, is_replayed) = propose(&context, Order::StripeDismiss { payment }).await?;
     let dismissed = outcome.done;
     Ok(TypedResponse::from(StripeDismissal { dismissed }).replayed(is_replayed))

@@ -1,20 +1,20 @@
 //! Operations that create, change, cancel and read subscriptions.
 
 use super::{
-    AtId, Dependency, PAGE, Page, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose,
-    read, read_back, require, show,
+    AtId, Dependency, PAGE, READ_ERRORS, READS, ReadRequest, WRITE_ERRORS, WRITES, propose, read,
+    read_back, require, show,
 };
-use crate::{
+use holdfast_api::{
+    HandlerResult, Problem, RequestContext, Typed, TypedResponse, operations,
+    page::{ListRequest, Page},
+    table::{Operation, Reply},
+};
+use holdfast_invoices_state::{
     command::Order,
     store,
     types::{ChangeRequest, SubscribeRequest, Subscription},
 };
-use holdfast_api::{
-    HandlerResult, Problem, RequestContext, Typed, TypedResponse, operations,
-    page::ListRequest,
-    table::{Operation, Reply},
-};
-use holdfast_invoice::Date;
+use holdfast_money::Date;
 use holdfast_tables::{Reader, params};
 use http::Method;
 use schemars::JsonSchema;

@@ -5,22 +5,25 @@ use super::{
     dates::{DatedEntry, wait_until_decided},
     report::{Source, decimal, scan, table},
 };
-use crate::{
-    apply::tax_postings,
-    command::{Applied, CommandError, separated},
-    store::{self, FullDocument, InvoiceRow, column, word},
-    types::{Entry, EventKind, Status},
-};
 use holdfast_api::{
     Backend, Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::Operation,
 };
-use holdfast_invoice::{Category, Currency, Date, Number, TaxTotal};
+use holdfast_invoice::{Category, TaxTotal};
+use holdfast_invoices_state::{
+    apply::tax_postings,
+    store::{self, FullDocument, InvoiceRow, column, word},
+    types::{Entry, EventKind, Status},
+};
 use holdfast_ledger_state::{
     Periods, date_of,
     rates::{Converter, require_home},
 };
-use holdfast_tables::{Reader, SqlError, params};
+use holdfast_money::{Currency, Date, Number};
+use holdfast_tables::{
+    Reader, SqlError, params,
+    rejection::{Applied, CommandError, separated},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::RangeInclusive};
@@ -29,7 +32,6 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceTaxesRequest")]
-#[non_exhaustive]
 pub struct TaxesRequest {
     /// The first day of the period.
     pub since: Date,
@@ -46,7 +48,6 @@ pub struct TaxesRequest {
 /// The sales at one rate to one country, as decimals in major units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceTaxRow")]
-#[non_exhaustive]
 pub struct TaxRow {
     /// The currency.
     pub currency: Currency,
@@ -65,7 +66,6 @@ pub struct TaxRow {
 /// The tax that a period's entries credit to one ledger account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceTaxAccount")]
-#[non_exhaustive]
 pub struct TaxAccount {
     /// The account name.
     pub account: String,
@@ -78,7 +78,6 @@ pub struct TaxAccount {
 /// The taxes of a period: its invoices, minus its credit notes and the invoices that were voided in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "InvoiceTaxReport")]
-#[non_exhaustive]
 pub struct TaxReport {
     /// The first day of the period.
     pub since: Date,
@@ -329,7 +328,6 @@ async fn from_documents(
 ///
 /// # Errors
 /// The tables cannot be read, or the home currency or a rate is missing.
-#[doc(hidden)]
 pub async fn tax_values(
     backend: &Backend,
     until: Date,

@@ -1,9 +1,9 @@
 //! Combines the ledger entries of concurrent tasks into batches.
 
 use super::{Books, NotBooked};
-use crate::{Invoices, types::Entry};
 use holdfast_host::{Host, TaskHandle};
-use holdfast_tables::{PoolSettings, Service};
+use holdfast_invoices_state::{apply::Invoices, types::Entry};
+use holdfast_tables::{PoolSettings, TableService};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},

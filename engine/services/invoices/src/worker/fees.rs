@@ -4,12 +4,12 @@ use super::{
     scheduler::POLL_INTERVAL,
     stripe::{ApiError, Stripe},
 };
-use crate::{
-    Invoices,
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_invoices_state::{
+    apply::Invoices,
     command::{Command, Order},
     stripe::{Facts, Lookup, Tracked, due_lookup, events},
 };
-use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},

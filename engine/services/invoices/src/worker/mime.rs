@@ -4,104 +4,85 @@
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::UnixTime;
 use holdfast_paper::Letter;
+use mail_builder::{
+    MessageBuilder,
+    headers::{content_type::ContentType, raw::Raw},
+    mime::MimePart,
+};
 
-/// The input bytes per Base64 line, and the maximum per encoded word in a header.
+/// The input bytes per Base64 line.
 const LINE_BYTES: usize = 57;
-const WORD_BYTES: usize = 39;
 
 /// An email to encode.
 pub(super) struct Message<'a> {
     /// The message id. It is the same for every attempt, so that mail clients can discard duplicates.
     pub id: &'a str,
     pub time: UnixTime,
-    /// The sender's name and address.
-    pub from: (&'a str, &'a str),
+    pub sender_name: &'a str,
+    pub sender_address: &'a str,
     pub to: &'a [String],
     pub letter: &'a Letter,
-    /// The name, the media type and the bytes of the attachment.
-    pub file: (&'a str, &'a str, &'a [u8]),
+    pub attachment: Attachment<'a>,
 }
 
-/// Encodes a text for a header, unless it is plain and short.
-fn header_text(text: &str) -> String {
-    let text = text.replace(char::is_control, " ");
-    if text.len() < 60
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b" -/".contains(&byte))
-    {
-        return text;
-    }
-    let mut rest = text.as_str();
-    let mut words = Vec::new();
-    while !rest.is_empty() {
-        let (word, more) = rest.split_at(rest.floor_char_boundary(WORD_BYTES));
-        words.push(format!("=?utf-8?B?{}?=", BASE64.encode(word)));
-        rest = more;
-    }
-    words.join("\r\n ")
+/// A file in an email.
+pub(super) struct Attachment<'a> {
+    pub name: &'a str,
+    pub media_type: &'a str,
+    pub bytes: &'a [u8],
 }
 
-fn part(headers: &str, bytes: &[u8]) -> String {
-    let lines: String = bytes
-        .chunks(LINE_BYTES)
-        .map(|line| BASE64.encode(line) + "\r\n")
-        .collect();
-    format!("Content-Type: {headers}\r\nContent-Transfer-Encoding: base64\r\n\r\n{lines}")
+/// Returns a part in Base64, even for text, so that it contains neither a boundary nor a line that begins with a dot.
+fn part<'a>(content_type: ContentType<'a>, bytes: &[u8]) -> MimePart<'a> {
+    let lines = Vec::from_iter(bytes.chunks(LINE_BYTES).map(|line| BASE64.encode(line)));
+    MimePart::new(content_type, lines.join("\r\n").into_bytes()).transfer_encoding("base64")
 }
 
-/// Joins two parts. Base64 has no `_`, so no part contains the boundary.
-fn multipart(kind: &str, [first, second]: [String; 2]) -> String {
-    format!(
-        "Content-Type: multipart/{kind}; boundary=\"=_{kind}\"\r\n\r\n--=_{kind}\r\n{first}--=_{kind}\r\n{second}--=_{kind}--\r\n"
+fn text_part(media_type: &'static str, text: &str) -> MimePart<'static> {
+    let content_type = ContentType::new(media_type).attribute("charset", "utf-8");
+    part(content_type, text.as_bytes())
+}
+
+/// Joins parts. Base64 has no `_`, so no part contains the boundary.
+fn multipart<'a>(subtype: &str, parts: Vec<MimePart<'a>>) -> MimePart<'a> {
+    let content_type = ContentType::new(format!("multipart/{subtype}"));
+    MimePart::new(
+        content_type.attribute("boundary", format!("=_{subtype}")),
+        parts,
     )
 }
 
 impl Message<'_> {
     /// Encodes the message. No line begins with a dot, so SMTP dot-stuffing is unnecessary.
     pub fn write(&self) -> String {
-        let (name, from) = self.from;
-        let (file, media, bytes) = self.file;
-        let text = part(
-            "text/plain; charset=utf-8",
-            self.letter.text.replace('\n', "\r\n").as_bytes(),
-        );
-        let html = part("text/html; charset=utf-8", self.letter.html.as_bytes());
-        let file = part(
-            &format!(
-                "{media}; name=\"{file}\"\r\nContent-Disposition: attachment; filename=\"{file}\""
-            ),
+        let text = text_part("text/plain", &self.letter.text.replace('\n', "\r\n"));
+        let html = text_part("text/html", &self.letter.html);
+        let Attachment {
+            name,
+            media_type,
             bytes,
+        } = self.attachment;
+        let file =
+            part(ContentType::new(media_type).attribute("name", name), bytes).attachment(name);
+        let body = multipart(
+            "mixed",
+            vec![multipart("alternative", vec![text, html]), file],
         );
-        let to: Vec<String> = self
-            .to
-            .iter()
-            .map(|address| format!("<{address}>"))
-            .collect();
-        let headers = [
-            (
-                "Date",
-                holdfast_api::http_date(self.time).replace("GMT", "+0000"),
-            ),
-            ("From", format!("{} <{from}>", header_text(name))),
-            ("To", to.join(",\r\n ")),
-            ("Subject", header_text(&self.letter.subject)),
-            (
-                "Message-ID",
-                format!(
-                    "<{}@{}>",
-                    self.id,
-                    from.rsplit('@').next().unwrap_or_default()
-                ),
-            ),
-            ("Auto-Submitted", "auto-generated".to_owned()),
-            ("MIME-Version", "1.0".to_owned()),
-        ];
-        let headers: String = headers
-            .iter()
-            .map(|(name, value)| format!("{name}: {value}\r\n"))
-            .collect();
-        headers + &multipart("mixed", [multipart("alternative", [text, html]), file])
+
+        // The builder reads the system's clock unless it is given the date, the message id and every boundary.
+        let sender_name = self.sender_name.replace(char::is_control, " ");
+        let domain = self.sender_address.rsplit('@').next().unwrap_or_default();
+        let builder = MessageBuilder::new()
+            .date(self.time.as_nanos() / 1_000_000_000)
+            .from((sender_name.as_str(), self.sender_address))
+            .to(Vec::from_iter(self.to.iter().map(String::as_str)))
+            .subject(self.letter.subject.replace(char::is_control, " "))
+            .message_id(format!("{}@{domain}", self.id))
+            .header("Auto-Submitted", Raw::new("auto-generated"))
+            .body(body);
+        builder
+            .write_to_string()
+            .expect("every part and header is text")
     }
 }
 
@@ -120,10 +101,15 @@ mod tests {
         let message = Message {
             id: "mail_1",
             time: UnixTime::from_nanos(0),
-            from: (&hostile, "a@example.org"),
+            sender_name: &hostile,
+            sender_address: "a@example.org",
             to: &["b@example.org".to_owned()],
             letter: &letter,
-            file: ("a.pdf", "application/pdf", hostile.as_bytes()),
+            attachment: Attachment {
+                name: "a.pdf",
+                media_type: "application/pdf",
+                bytes: hostile.as_bytes(),
+            },
         };
         let written = message.write();
         let is_harmless = |line: &str| {
@@ -133,5 +119,10 @@ mod tests {
                 && !line.starts_with("Bcc")
         };
         assert!(written.split("\r\n").all(is_harmless), "{written}");
+        assert_eq!(
+            written,
+            message.write(),
+            "nothing comes from a clock or is random"
+        );
     }
 }

@@ -15,23 +15,26 @@ pub(crate) use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
 use crate::{
-    CheckMutant, GuaranteeMutant, Invoices, InvoicesSection, Mutant,
-    apply::StripeAccount,
-    command::{CommandError, Report},
-    interlock::Interlock,
+    InvoicesSection,
     render::{Format, Printer},
-    store::{self, TaskRow},
-    stripe::account::{AccountCommand, Action},
-    types::{Entry, Mail, Status, Webhook, Work},
 };
 use booking::{Batcher, LaneLimits};
 use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
+use holdfast_invoices_state::{
+    apply::{Invoices, StripeAccount},
+    command::Report,
+    interlock::Interlock,
+    store::{self, TaskRow},
+    stripe::account::{AccountCommand, Action},
+    types::{Entry, Mail, Status, Webhook, Work},
+};
 use holdfast_paper::Occasion;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
 use holdfast_tables::{
-    CallError, Effect, End, Performer, Pool, Reader, Service, SqlError, TablesHandle,
+    CallError, Effect, End, Performer, Pool, Reader, SqlError, TableService, TablesHandle,
+    rejection::CommandError,
 };
 use provider::{ChargeAttempt, Provider};
 use std::{
@@ -107,8 +110,6 @@ pub struct Outside {
     pub printer: Printer,
     /// The last minute in which an event with an invalid signature was logged.
     pub warned_in: AtomicU64,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 /// A node's worker. It is active while the node is the leader, and stops when dropped.
@@ -123,29 +124,6 @@ impl Worker {
     /// # Errors
     /// The root certificates cannot be used.
     pub fn start(host: &Host, tables: TablesHandle, outside: &Outside) -> Result<Worker, String> {
-        Worker::start_with(host, tables, outside, None)
-    }
-
-    /// Starts the worker with a planted bug in the check before a charge.
-    ///
-    /// # Errors
-    /// The same as [`Worker::start`].
-    pub fn start_with(
-        host: &Host,
-        tables: TablesHandle,
-        outside: &Outside,
-        check_mutant: Option<CheckMutant>,
-    ) -> Result<Worker, String> {
-        Worker::start_planted(host, tables, outside, check_mutant, None)
-    }
-
-    pub(crate) fn start_planted(
-        host: &Host,
-        tables: TablesHandle,
-        outside: &Outside,
-        check_mutant: Option<CheckMutant>,
-        guarantee_mutant: Option<GuaranteeMutant>,
-    ) -> Result<Worker, String> {
         let client = |addresses| {
             let user_agent = format!("holdfast/{}", env!("CARGO_PKG_VERSION"));
             let mut config = ClientConfig {
@@ -173,9 +151,6 @@ impl Worker {
             webhooks: client(outside.addresses)?,
             printer: outside.printer.clone(),
             attachment: outside.section.attachment,
-            check_mutant,
-            guarantee_mutant,
-            mutant: outside.mutant,
         };
         let mut tasks = vec![
             scheduler::spawn(host, &tables, outside),
@@ -187,7 +162,7 @@ impl Worker {
             tasks.extend(stripe.map(|stripe| spawn(host, &tables, stripe)));
         }
         // The ledger review after each leader change would repair nearly every entry that this planted bug loses.
-        let has_review = !planted!(outside.mutant, SilenceIsBooked);
+        let has_review = !planted!("silence-is-booked");
         if let Some(books) = outside.books.clone().filter(|_| has_review) {
             tasks.push(review::spawn(host, &tables, books));
         }
@@ -232,9 +207,6 @@ struct WorkerContext {
     provider: Option<Box<dyn Provider>>,
     webhooks: Client,
     printer: Printer,
-    mutant: Option<Mutant>,
-    check_mutant: Option<CheckMutant>,
-    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 struct TaskPerformer(Arc<WorkerContext>);
@@ -273,13 +245,10 @@ impl WorkerContext {
     async fn perform(&self, effect: &Effect) -> Result<Report, CallError> {
         let row = store::task_of(&effect.payload);
         let now = self.host.unix_time().as_nanos();
-        let mutant = self.mutant;
         let read = self.read(move |tables| {
             let row = store::task(tables, row)?;
             let pause_reason = match row.task.work {
-                Work::Mail(_) | Work::Charge(_) => {
-                    Interlock::read(tables, now, mutant)?.pause_reason
-                }
+                Work::Mail(_) | Work::Charge(_) => Interlock::read(tables, now)?.pause_reason,
                 Work::Entry(_) | Work::Webhook { .. } => None,
             };
             Ok((row, pause_reason))
@@ -296,9 +265,9 @@ impl WorkerContext {
             return Ok(Report::Braked(pause_reason));
         }
         let has_unstable_id = match task.work {
-            Work::Mail(_) => planted!(self.guarantee_mutant, GuaranteeMutant::MessageIdByAttempt),
+            Work::Mail(_) => planted!("message-id-by-attempt"),
             Work::Webhook { .. } => {
-                planted!(self.guarantee_mutant, GuaranteeMutant::HookIdByAttempt)
+                planted!("hook-id-by-attempt")
             }
             Work::Entry(_) | Work::Charge(_) => false,
         };
@@ -347,12 +316,12 @@ impl WorkerContext {
             tracing::warn!(
                 task = task.id,
                 work = task.work.name(),
-                why = reason,
+                reason,
                 "invoice task failed"
             );
         }
         Ok(match (report, task.work) {
-            (Report::Later(_), Work::Webhook { .. }) if planted!(self.mutant, HookNotRetried) => {
+            (Report::Later(_), Work::Webhook { .. }) if planted!("hook-not-retried") => {
                 Report::Done
             }
             (report, _) => report,
@@ -363,14 +332,14 @@ impl WorkerContext {
         let Some(batcher) = &self.batcher else {
             return Report::NoLedger;
         };
-        let id = if planted!(self.mutant, EntryIdByAttempt) {
+        let id = if planted!("entry-id-by-attempt") {
             &format!("{id}:{}", self.host.now().as_nanos())
         } else {
             id
         };
         match batcher.book(id, entry).await {
             Ok(()) => Report::Done,
-            Err(_) if planted!(self.mutant, SilenceIsBooked) => Report::Done,
+            Err(_) if planted!("silence-is-booked") => Report::Done,
             Err(NotBooked(reason)) => Report::Later(reason),
         }
     }
@@ -416,14 +385,19 @@ impl WorkerContext {
         let message = mime::Message {
             id,
             time: self.host.unix_time(),
-            from: (&printable.document.seller.name, &from),
+            sender_name: &printable.document.seller.name,
+            sender_address: &from,
             to: &mail.to,
             letter: &holdfast_paper::letter_with(
                 &printable.document,
                 &printable.document.supplement,
                 occasion,
             ),
-            file: (&printable.file_name(format), format.media().0, &file),
+            attachment: mime::Attachment {
+                name: &printable.file_name(format),
+                media_type: format.media().0,
+                bytes: &file,
+            },
         };
         Ok(mailer.send(&from, &mail.to, &message.write()).await)
     }

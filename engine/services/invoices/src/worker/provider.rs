@@ -5,19 +5,18 @@
 //! on how long a provider retains idempotency keys.
 
 use super::{WorkerContext, propose_action};
-use crate::{
-    CheckMutant, Mutant,
+use holdfast_host::BoxFuture;
+use holdfast_invoices_state::{
     command::Report,
     interlock::Interlock,
     store,
     stripe::account::{self, Action, Claim, Progress},
     types::{Charge, Customer, Summary},
 };
-use holdfast_host::BoxFuture;
-use holdfast_invoice::Currency;
+use holdfast_money::Currency;
 use holdfast_planted::planted;
 use holdfast_replica::Consistency;
-use holdfast_tables::{CallError, Reader, SqlError};
+use holdfast_tables::{Reader, SqlError};
 
 /// The reason a step did not succeed.
 pub(super) enum ProviderError {
@@ -131,7 +130,7 @@ pub(super) struct ChargeAttempt<'a> {
 impl ChargeAttempt<'_> {
     /// Runs the next step of the charge.
     pub async fn run(self) -> Report {
-        let is_planted = planted!(self.context.mutant, SilenceIsDeclined);
+        let is_planted = planted!("silence-is-declined");
         self.step().await.unwrap_or_else(|error| match error {
             ProviderError::Unknown(reason) if !is_planted => Report::Later(reason),
             ProviderError::Unknown(reason) | ProviderError::Declined(reason) => {
@@ -145,7 +144,7 @@ impl ChargeAttempt<'_> {
         let prepare = || provider.prepare(self.key, self.invoice, self.charge);
         let intent = match &self.charge.intent {
             Some(intent) => intent.clone(),
-            None if planted!(self.context.mutant, ChargedInOneStep) => prepare().await?,
+            None if planted!("charged-in-one-step") => prepare().await?,
             None => return prepare().await.map(Report::Prepared),
         };
 
@@ -217,7 +216,6 @@ impl ChargeAttempt<'_> {
         };
         match propose_action(&self.context.host, &self.context.tables, payment).await {
             Ok(rejection) => Ok(rejection.is_none()),
-            Err(CallError::NotUpgraded) => Ok(false),
             Err(error) => Err(ProviderError::Unknown(error.to_string())),
         }
     }
@@ -241,12 +239,11 @@ impl ChargeAttempt<'_> {
     /// Runs the check on the latest state, so that it sees every payment that was acknowledged.
     async fn check(&self) -> Result<Verdict, ProviderError> {
         let context = self.context;
-        if planted!(context.check_mutant, CheckMutant::Disabled) {
+        if planted!("charged-unchecked") {
             return Ok(Verdict::Passed(Vec::new()));
         }
 
         let now = context.host.unix_time().as_nanos();
-        let mutant = context.mutant;
         let invoice_row_id = self.invoice_row_id;
         let charge = self.charge.clone();
         let verdict = context
@@ -256,7 +253,7 @@ impl ChargeAttempt<'_> {
                     tables,
                     invoice_row_id,
                     &charge,
-                    Interlock::read(tables, now, mutant)?,
+                    Interlock::read(tables, now)?,
                 )
             });
         verdict

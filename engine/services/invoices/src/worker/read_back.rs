@@ -1,13 +1,13 @@
-//! Reads the events, balance transactions and payouts of the Stripe account, in [rounds](crate::stripe::account).
+//! Reads the events, balance transactions and payouts of the Stripe account, in [rounds](holdfast_invoices_state::stripe::account).
 
 use super::{
     propose_action,
     scheduler::POLL_INTERVAL,
     stripe::{ApiError, Stripe},
 };
-use crate::{
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_invoices_state::{
     apply::StripeAccount,
-    command::CommandError,
     interlock::Interlock,
     store,
     stripe::{
@@ -17,13 +17,14 @@ use crate::{
     },
     types::{SELLER, Seller},
 };
-use holdfast_host::{BoxFuture, Host, TaskHandle};
-use holdfast_invoice::Date;
+use holdfast_money::Date;
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},
 };
-use holdfast_tables::{CallError, Reader, Service, SqlError, TablesHandle};
+use holdfast_tables::{
+    CallError, Reader, SqlError, TableService, TablesHandle, rejection::CommandError,
+};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -90,7 +91,7 @@ impl State {
         let Some((seller, since)) = seller.zip(progress.start_date(tables)?) else {
             return Ok(None);
         };
-        if Interlock::read(tables, now, None)?.is_clock_suspect {
+        if Interlock::read(tables, now)?.is_clock_suspect {
             return Ok(None);
         }
         Ok(Some(State {
@@ -150,12 +151,7 @@ impl State {
 
 impl Task for ReadBack {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
-        Box::pin(async {
-            match self.step().await {
-                Err(CallError::NotUpgraded) => Ok(Next::After(5 * POLL_INTERVAL)),
-                next => Ok(next?),
-            }
-        })
+        Box::pin(async { Ok(self.step().await?) })
     }
 
     fn end_term(&mut self) {

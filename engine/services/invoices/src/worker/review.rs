@@ -5,12 +5,12 @@
 //! doubling steps, for a run of entries that are all present.
 
 use super::{Books, NotBooked, scheduler::POLL_INTERVAL};
-use crate::{
-    Invoices,
+use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_invoices_state::{
+    apply::Invoices,
     command::{Command, Order},
     store,
 };
-use holdfast_host::{BoxFuture, Host, TaskHandle};
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskError, TaskResult},

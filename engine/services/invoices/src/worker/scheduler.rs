@@ -1,12 +1,12 @@
 //! Proposes commands for due work while the node is the leader.
 
 use super::Outside;
-use crate::{
-    Invoices, Mutant,
-    command::{Command, Order},
-    query,
-};
+use crate::query;
 use holdfast_host::{BoxFuture, Host, TaskHandle};
+use holdfast_invoices_state::{
+    apply::Invoices,
+    command::{Command, Order},
+};
 use holdfast_replica::{
     Consistency,
     tasks::{Next, Schedule, Task, TaskResult},
@@ -24,7 +24,6 @@ pub(super) fn spawn(host: &Host, tables: &TablesHandle, outside: &Outside) -> Ta
         host: host.clone(),
         tables: tables.clone(),
         has_ledger: outside.books.is_some(),
-        mutant: outside.mutant,
         last_run: None,
     };
     Schedule::on_leader("invoices-scheduler", POLL_INTERVAL)
@@ -36,7 +35,6 @@ struct Scheduler {
     host: Host,
     tables: TablesHandle,
     has_ledger: bool,
-    mutant: Option<Mutant>,
     /// The wall clock at the last successful run of this term.
     last_run: Option<u64>,
 }
@@ -61,12 +59,9 @@ impl Scheduler {
     /// Proposes one command if there is work. Returns whether it processed anything.
     async fn propose_due(&mut self) -> Result<bool, CallError> {
         let now = self.host.unix_time().as_nanos();
-        let mutant = self.mutant;
         let due = self
             .tables
-            .read(Consistency::Stale, move |tables| {
-                query::due(tables, now, mutant)
-            })
+            .read(Consistency::Stale, move |tables| query::due(tables, now))
             .await?;
         let order = match due {
             // Wake waiting tasks after a leader change or a backward clock jump: they were delayed under a different

@@ -2,10 +2,11 @@
 //!
 //! Existing SMTP libraries open their own sockets and read their own clocks, which the simulator cannot control.
 
-use crate::{InvoicesSection, command::Report};
+use crate::InvoicesSection;
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::Host;
 use holdfast_http::tls::{self, Roots, TlsError};
+use holdfast_invoices_state::command::Report;
 use rustls::pki_types::ServerName;
 use std::{io, sync::Arc, time::Duration};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};

@@ -1,17 +1,17 @@
 //! The Stripe integration: charges as payment intents, and the signatures of webhook events.
 
 use super::provider::{Intent, Provider, ProviderError, Receipt};
-use crate::{
-    InvoicesSection,
+use crate::InvoicesSection;
+use data_encoding::HEXLOWER;
+use holdfast_host::{BoxFuture, Host};
+use holdfast_http::{BodyPolicy, Client, Request};
+use holdfast_invoices_state::{
     stripe::{
         PROCESSING, dates,
         events::{self, INVOICE, to_stripe_units},
     },
     types::{Charge, Summary},
 };
-use data_encoding::HEXLOWER;
-use holdfast_host::{BoxFuture, Host};
-use holdfast_http::{BodyPolicy, Client, Request};
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::hmac;

@@ -1,7 +1,7 @@
 //! Delivers events to webhooks.
 
-use crate::{command::Report, types::Webhook};
 use holdfast_http::{Client, webhook};
+use holdfast_invoices_state::{command::Report, types::Webhook};
 
 pub(super) async fn call(client: &Client, to: &Webhook, id: &str, body: &str) -> Report {
     let request = || webhook::request(client, to.url.as_deref()?, to.secret.as_deref()?, id, body);

@@ -1,8 +1,8 @@
 //! The safety interlock for billing. Invoice numbers, emails and charges are irreversible, so after a clock jump or a
 //! restore they stop until an operator resumes billing.
 
-use crate::{Mutant, store, types::SELLER};
-use holdfast_invoice::Date;
+use crate::{store, types::SELLER};
+use holdfast_money::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{
     Reader, SqlError,
@@ -23,6 +23,7 @@ const CLOCK_WINDOW: ClockWindow = ClockWindow {
 pub struct BillingState {
     /// The latest date seen by a leader.
     pub day: Date,
+    /// The cause, while billing is paused.
     pub pause: Option<Pause>,
 }
 
@@ -30,41 +31,38 @@ pub struct BillingState {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Pause {
+    /// An operator has paused it.
     Operator,
+    /// A restore or a recovery may have lost commands.
     Restore,
 }
 
 /// The result of comparing a node's clock with the billing state.
 #[derive(Clone, Debug)]
 pub struct Interlock {
+    /// The stored state, once billing has begun.
     pub billing_state: Option<BillingState>,
     /// The date according to the node's clock, or the stored date if the clock is suspect.
     pub today: Date,
+    /// Whether the node's clock is too far from the stored date.
     pub is_clock_suspect: bool,
     /// The reason billing is paused, and how to resume it.
     pub pause_reason: Option<String>,
 }
 
 impl Interlock {
-    pub fn read(
-        tables: Reader<'_>,
-        now: u64,
-        mutant: Option<Mutant>,
-    ) -> Result<Interlock, SqlError> {
-        Interlock::of(tables, store::seller(tables)?.day(now), mutant)
+    /// Compares a time, in nanoseconds since the Unix epoch, with the stored state.
+    pub fn read(tables: Reader<'_>, now: u64) -> Result<Interlock, SqlError> {
+        Interlock::of(tables, store::seller(tables)?.day(now))
     }
 
     /// Like [`read`](Self::read), given the seller's date by this node's clock.
-    pub fn of(
-        tables: Reader<'_>,
-        today: Date,
-        mutant: Option<Mutant>,
-    ) -> Result<Interlock, SqlError> {
+    pub fn of(tables: Reader<'_>, today: Date) -> Result<Interlock, SqlError> {
         let billing_state: Option<BillingState> = store::any_record(tables, BILLING_STATE, SELLER)?;
         let is_near = |day: &Date| CLOCK_WINDOW.contains(day.number(), today.number());
         let last = billing_state
             .map(|billing_state| billing_state.day)
-            .filter(|day| !is_near(day) && !planted!(mutant, ClockBelieved));
+            .filter(|day| !is_near(day) && !planted!("clock-believed"));
         let pause = billing_state.and_then(|billing_state| billing_state.pause);
         let conditions = PauseConditions {
             is_restored: matches!(pause, Some(Pause::Restore)),

@@ -5,13 +5,11 @@
 //! - The document of a finalised invoice never changes.
 //! - `payable - paid + refunded - credited - written_off = open - overpaid`, and an invoice's entries add up to these amounts.
 //!
-//! `holdfast-invoices` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
+//! `holdfast-invoices` has the handlers.
 
 pub mod apply;
 pub mod command;
 pub mod interlock;
-pub mod mutant;
 pub mod recovery;
 pub mod store;
 pub mod stripe;
@@ -19,4 +17,3 @@ pub mod types;
 pub mod upgrade;
 
 use apply::Invoices;
-use mutant::Mutant;

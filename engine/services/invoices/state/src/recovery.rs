@@ -19,17 +19,12 @@ pub fn pause_after_recovery<'a>(
 ) -> BoxFuture<'a, Result<(), CallError>> {
     Box::pin(async move {
         let now = host.unix_time().as_nanos();
-        let is_used = move |tables: Reader<'_>| {
-            Ok(Interlock::read(tables, now, None)?.billing_state.is_some())
-        };
+        let is_used =
+            move |tables: Reader<'_>| Ok(Interlock::read(tables, now)?.billing_state.is_some());
         if tables.read(Consistency::Linearizable, is_used).await? {
             let action = Action::Recovered;
             let command = AccountCommand { now, action };
-            match tables.propose::<StripeAccount>(None, &command).await {
-                // Members of older versions cannot read the Stripe account.
-                Ok(_) | Err(CallError::NotUpgraded) => {}
-                Err(error) => return Err(error),
-            }
+            tables.propose::<StripeAccount>(None, &command).await?;
 
             let order = Order::Recovered;
             tables

@@ -14,6 +14,7 @@ use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 /// The kind of the records that store logos by hash, and of the record that points to the current logo.
 pub const LOGO: &str = "logo";
 
+/// Encodes a value as JSON.
 pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")
 }
@@ -51,6 +52,7 @@ pub fn body<T: DeserializeOwned>(row: &Row<'_>) -> Result<T, SqlError> {
     column(row, 0)
 }
 
+/// Reads a record of any kind.
 pub fn any_record<T: DeserializeOwned>(
     tables: Reader<'_>,
     kind: &str,
@@ -63,6 +65,7 @@ pub fn any_record<T: DeserializeOwned>(
     )
 }
 
+/// Reads a record.
 pub fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R>, SqlError> {
     any_record(tables, R::KIND, id)
 }
@@ -85,7 +88,9 @@ pub fn seller(tables: Reader<'_>) -> Result<Seller, SqlError> {
 /// An invoice with its row id.
 #[derive(Clone, Debug)]
 pub struct InvoiceRow {
+    /// The row id.
     pub row_id: i64,
+    /// The state and the totals.
     pub summary: Summary,
 }
 
@@ -97,6 +102,7 @@ pub fn placed(row: &Row<'_>) -> Result<InvoiceRow, SqlError> {
     })
 }
 
+/// Reads the invoice with this row id.
 pub fn at(tables: Reader<'_>, row_id: i64) -> Result<Option<InvoiceRow>, SqlError> {
     tables.first(
         "SELECT place, summary FROM invoices WHERE place = ?1",
@@ -139,6 +145,7 @@ pub fn find(tables: Reader<'_>, name: &str) -> Applied<InvoiceRow> {
     found.ok_or_else(|| not_found(format!("invoice `{name}` not found")))
 }
 
+/// Reads the document of an invoice.
 pub fn document(tables: Reader<'_>, row_id: i64) -> Result<Document, SqlError> {
     tables.one(
         "SELECT document FROM invoices_documents WHERE place = ?1",
@@ -150,8 +157,10 @@ pub fn document(tables: Reader<'_>, row_id: i64) -> Result<Document, SqlError> {
 /// A document with its supplement. Both are stored in one JSON object.
 #[derive(Clone, Debug, Serialize)]
 pub struct FullDocument {
+    /// The document.
     #[serde(flatten)]
     pub document: Document,
+    /// The fields beyond EN 16931's model.
     #[serde(skip_serializing_if = "Supplement::is_empty")]
     pub supplement: Supplement,
 }
@@ -164,6 +173,7 @@ impl Deref for FullDocument {
     }
 }
 
+/// Reads the document of an invoice with its supplement.
 pub fn full_document(tables: Reader<'_>, row_id: i64) -> Result<FullDocument, SqlError> {
     let sql = "SELECT document, ifnull(document -> 'supplement', '{}') FROM invoices_documents WHERE place = ?1";
     tables.one(sql, [row_id], |row| {
@@ -174,6 +184,7 @@ pub fn full_document(tables: Reader<'_>, row_id: i64) -> Result<FullDocument, Sq
     })
 }
 
+/// Reads the draft of an invoice, if it is stored.
 pub fn draft(tables: Reader<'_>, row_id: i64) -> Result<Option<Draft>, SqlError> {
     tables.one(
         "SELECT draft FROM invoices_documents WHERE place = ?1",
@@ -182,6 +193,7 @@ pub fn draft(tables: Reader<'_>, row_id: i64) -> Result<Option<Draft>, SqlError>
     )
 }
 
+/// Reads the payments and refunds of an invoice, oldest first.
 pub fn payments(tables: Reader<'_>, row_id: i64) -> Result<Vec<Payment>, SqlError> {
     tables.all(
         "SELECT body FROM invoices_payments WHERE place = ?1 ORDER BY rowid",
@@ -190,6 +202,7 @@ pub fn payments(tables: Reader<'_>, row_id: i64) -> Result<Vec<Payment>, SqlErro
     )
 }
 
+/// Reads the credit notes of the invoice with this id, oldest first.
 pub fn credit_notes(tables: Reader<'_>, id: &str) -> Result<Vec<InvoiceRow>, SqlError> {
     tables.all(
         "SELECT place, summary FROM invoices WHERE corrects = ?1 ORDER BY place",
@@ -198,6 +211,7 @@ pub fn credit_notes(tables: Reader<'_>, id: &str) -> Result<Vec<InvoiceRow>, Sql
     )
 }
 
+/// Reads a subscription, or rejects the command.
 pub fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription> {
     let found = tables.first(
         "SELECT body FROM invoices_subscriptions WHERE id = ?1",
@@ -210,10 +224,13 @@ pub fn subscription(tables: Reader<'_>, id: &str) -> Applied<Subscription> {
 /// A task with its row id.
 #[derive(Clone, Debug)]
 pub struct TaskRow {
+    /// The row id.
     pub row: i64,
     /// The row id of its invoice.
     pub invoice_row_id: i64,
+    /// The queue in which it runs.
     pub lane: String,
+    /// The task.
     pub task: Task,
 }
 
@@ -227,6 +244,7 @@ pub fn task_row(row: &Row<'_>) -> Result<TaskRow, SqlError> {
     })
 }
 
+/// Reads the task with this row id.
 pub fn task(tables: Reader<'_>, row: i64) -> Result<TaskRow, SqlError> {
     tables.one(
         "SELECT id, place, lane, body FROM invoices_tasks WHERE id = ?1",
@@ -235,6 +253,7 @@ pub fn task(tables: Reader<'_>, row: i64) -> Result<TaskRow, SqlError> {
     )
 }
 
+/// Reads the tasks of an invoice, oldest first.
 pub fn tasks(tables: Reader<'_>, row_id: i64) -> Result<Vec<TaskRow>, SqlError> {
     tables.all(
         "SELECT id, place, lane, body FROM invoices_tasks WHERE place = ?1 ORDER BY id",

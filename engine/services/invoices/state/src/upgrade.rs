@@ -1,22 +1,24 @@
-//! Switches the service to the rules of data version 20, once every member can apply them.
+//! Switches the service to the rules of data version 20.
 //!
-//! Replicas must apply a command identically, whichever version they run and however often they replay it. A rule that
+//! Replicas must apply a command identically, however often they replay it. A rule that
 //! differs from version 19 therefore applies only after the [`Upgrade`] command.
 
-use crate::{command::CommandError, store, types::SELLER};
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError};
+use crate::{store, types::SELLER};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, rejection::CommandError,
+};
 
 /// The record kind of the upgrade. Its body is the last row id of the older records that are not indexed yet.
 const UPGRADE: &str = "upgrade";
 
-/// The table service whose only command enables the new rules. It also owns the tables that they need, because older
-/// versions reject a database with a newer migration of `invoices`.
+/// The table service whose only command enables the new rules. It also owns the tables that they need, under a
+/// name of its own that is stored in the database.
 pub struct Upgrade;
 
-impl Service for Upgrade {
+impl TableService for Upgrade {
     type Command = ();
     type Outcome = ();
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "invoices-upgrade",
@@ -28,7 +30,7 @@ impl Service for Upgrade {
     };
     const SINCE: u32 = 20;
 
-    fn apply(&self, change: &mut Change<'_>, (): ()) -> Result<(), Fault<CommandError>> {
+    fn apply(&self, change: &mut Change<'_>, (): ()) -> Result<(), ApplyError<CommandError>> {
         Ok(record(change)?)
     }
 }

@@ -1,7 +1,6 @@
 //! The ledger's log entries, and the execution of client requests.
 
 use crate::{
-    Mutant,
     frame::MAX_BODY_BYTES,
     operation::{Operation, REGISTER},
     request::{Request, as_bytes},
@@ -14,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 /// An entry in the Raft group's log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Entry<'a> {
     /// A client request.
     #[serde(borrow)]
@@ -25,25 +23,30 @@ pub enum Entry<'a> {
     CreateAccounts(#[serde(serialize_with = "as_bytes")] &'a [u8]),
     /// Creates the encoded transfers, without a session.
     CreateTransfers(#[serde(serialize_with = "as_bytes")] &'a [u8]),
-    /// Sets an account's encoded limits. Ignored by nodes before data version 4.
+    /// Sets an account's encoded limits.
     Limit(&'a [u8]),
 }
 
 /// The response to a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Response {
     /// No response: the request is a stale duplicate or is invalid.
     Nothing,
+    /// The client has no valid session, for this reason.
     Evicted(Eviction),
+    /// The request was executed.
     Reply {
+        /// The log index of its first execution.
         commit: u64,
+        /// The ledger time of its first execution.
         timestamp: u64,
+        /// The encoded results.
         body: Bytes,
     },
 }
 
 impl Entry<'_> {
+    /// Encodes the entry for the log.
     pub fn encode(&self) -> Bytes {
         postcard::to_vec(self).expect("entries encode").into()
     }
@@ -63,9 +66,8 @@ impl Sessions {
         ledger: &mut Ledger<H>,
         stamp: Stamp,
         request: &Request<'_>,
-        mutant: Option<Mutant>,
     ) -> Response {
-        let last = match self.classify(request, ledger.mutant) {
+        let last = match self.classify(request) {
             Verdict::Ignore => return Response::Nothing,
             Verdict::Evict(reason) => return Response::Evicted(reason),
             Verdict::Again(last) => Some(last.clone()),
@@ -73,9 +75,8 @@ impl Sessions {
         };
         if request.operation == REGISTER {
             // The commit index is the session number, so a repeated registration must get the original one.
-            let (commit, timestamp) = last.map_or((stamp.index, stamp.time.max(1)), |last| {
-                (last.commit, last.timestamp)
-            });
+            let commit = last.as_ref().map_or(stamp.index, |last| last.commit);
+            let timestamp = last.map_or(stamp.time.max(1), |last| last.timestamp);
             self.remember(request, commit, timestamp, Bytes::new());
             let mut body = vec![0; 64];
             body[..4].copy_from_slice(&(MAX_BODY_BYTES as u32).to_le_bytes());
@@ -94,7 +95,7 @@ impl Sessions {
         // Executing it again would report `Exists` for records that this very request has created.
         if let Some(last) = &last
             && operation.creates()
-            && !planted!(mutant, RunAgain)
+            && !planted!("request-run-again")
         {
             return Response::Reply {
                 commit: last.commit,
@@ -110,8 +111,8 @@ impl Sessions {
         let time = ledger.request_time(stamp.time, events);
         let body = Bytes::from(operation.run(ledger, time, request.body));
         // A repeated query runs again, but under its original commit index and timestamp.
-        let (commit, timestamp) =
-            last.map_or((stamp.index, time), |last| (last.commit, last.timestamp));
+        let commit = last.as_ref().map_or(stamp.index, |last| last.commit);
+        let timestamp = last.map_or(time, |last| last.timestamp);
         let cached = if operation.creates() {
             body.clone()
         } else {

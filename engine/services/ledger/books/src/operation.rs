@@ -16,14 +16,23 @@ pub const REGISTER_BYTES: usize = 256;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Operation {
+    /// Lists the changes of balances.
     GetChangeEvents = 137,
+    /// Reads accounts by id.
     LookupAccounts = 140,
+    /// Reads transfers by id.
     LookupTransfers = 141,
+    /// Lists the transfers of an account.
     GetAccountTransfers = 142,
+    /// Lists the past balances of an account.
     GetAccountBalances = 143,
+    /// Lists the accounts that match a filter.
     QueryAccounts = 144,
+    /// Lists the transfers that match a filter.
     QueryTransfers = 145,
+    /// Creates accounts.
     CreateAccounts = 146,
+    /// Creates transfers.
     CreateTransfers = 147,
 }
 
@@ -33,6 +42,7 @@ use Operation::{
 };
 
 impl Operation {
+    /// Returns the operation with this protocol code.
     pub fn from_number(number: u8) -> Option<Operation> {
         let all = [
             GetChangeEvents,

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize, Serializer};
 
 /// A client request, validated except for its session.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Request<'a> {
     /// The client id.
     pub client: u128,

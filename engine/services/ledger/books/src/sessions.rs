@@ -2,7 +2,6 @@
 
 use crate::{operation::REGISTER, request::Request};
 use bytes::Bytes;
-use holdfast_ledger::InvariantMutant;
 use holdfast_planted::planted;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -78,7 +77,7 @@ pub(crate) enum Verdict<'a> {
 }
 
 impl Sessions {
-    pub fn classify(&self, request: &Request<'_>, mutant: Option<InvariantMutant>) -> Verdict<'_> {
+    pub fn classify(&self, request: &Request<'_>) -> Verdict<'_> {
         let Some(session) = self.0.get(&request.client) else {
             return match request.operation {
                 REGISTER => Verdict::Run,
@@ -98,8 +97,7 @@ impl Sessions {
                 return Verdict::Evict(Eviction::ReleaseMismatch);
             }
             let is_next = last.request.checked_add(1) == Some(request.number)
-                || planted!(mutant, InvariantMutant::RequestGapAccepted)
-                    && request.number > last.request;
+                || planted!("request-gap-accepted") && request.number > last.request;
             // A reply's context is the checksum of its request.
             if is_next && request.parent == last.checksum {
                 return Verdict::Run;

@@ -150,14 +150,13 @@ impl<H: History> Ledger<H> {
                 self.open_chain();
             }
             let is_left_open = is_linked && index + 1 == records.len();
-            let creation = match &chain {
-                // This arm is first, so the last event of an unterminated chain is never executed, and the chain is
-                // rolled back.
-                _ if is_left_open => Err(R::STATUSES.linked_event_chain_open),
-                Some(Link {
-                    has_failed: true, ..
-                }) => Err(R::STATUSES.linked_event_failed),
-                _ => check_time(record, &records[0], time).and_then(|()| record.create(self, now)),
+            // The last event of an unterminated chain is never executed, and the chain is rolled back.
+            let creation = if is_left_open {
+                Err(R::STATUSES.linked_event_chain_open)
+            } else if chain.as_ref().is_some_and(|link| link.has_failed) {
+                Err(R::STATUSES.linked_event_failed)
+            } else {
+                check_time(record, &records[0], time).and_then(|()| record.create(self, now))
             };
             let result = creation.unwrap_or_else(|status| CreateResult {
                 timestamp: now,

@@ -1,7 +1,7 @@
 //! Linked events: the undo log, and the events withheld from the history until the chain succeeds.
 
 use crate::{
-    Account, Balances, Event, Found, History, InvariantMutant, Ledger, Outcome, Transfer,
+    Account, Balances, Event, Found, History, Ledger, Outcome, Transfer,
     invariants::assert_transfer,
 };
 use holdfast_planted::planted;
@@ -74,7 +74,7 @@ impl<H: History> Ledger<H> {
         self.chain.is_open = false;
         self.chain.events.clear();
         self.chain.ids.clear();
-        let skipped = usize::from(planted!(self.mutant, InvariantMutant::RollbackIncomplete));
+        let skipped = usize::from(planted!("rollback-incomplete"));
         // In reverse, so that an account that changed several times ends at its oldest saved state.
         for (position, account) in self.chain.changed.drain(..).skip(skipped).rev() {
             self.accounts.update(position, |changed| *changed = account);

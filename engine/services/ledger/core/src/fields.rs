@@ -11,9 +11,13 @@ macro_rules! keys {
             /// Returns the values of the fields that a [`Query`] can filter on.
             #[inline]
             pub fn keys(&self) -> Keys {
-                let (data_64, data_32) = (self.user_data_64.into(), self.user_data_32.into());
-                let (ledger, code) = (self.ledger.into(), self.code.into());
-                [self.user_data_128, data_64, data_32, ledger, code]
+                [
+                    self.user_data_128,
+                    self.user_data_64.into(),
+                    self.user_data_32.into(),
+                    self.ledger.into(),
+                    self.code.into(),
+                ]
             }
         }
     )*};

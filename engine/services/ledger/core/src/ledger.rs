@@ -1,6 +1,6 @@
 use crate::{
-    Account, AccountStatus, CreateResult, History, InvariantMutant, Transfer, TransferStatus,
-    accounts::Accounts, chain::Chain, limits::Limits, reservations::Reservations,
+    Account, AccountStatus, CreateResult, History, Transfer, TransferStatus, accounts::Accounts,
+    chain::Chain, limits::Limits, reservations::Reservations,
 };
 use holdfast_planted::planted;
 
@@ -35,9 +35,6 @@ pub struct Ledger<H> {
     /// The timestamp of the newest transfer. An imported transfer must have a greater one.
     pub(crate) newest_transfer: u64,
     pub(crate) chain: Chain,
-    /// A planted bug.
-    #[doc(hidden)]
-    pub mutant: Option<InvariantMutant>,
 }
 
 impl<H: History> Ledger<H> {
@@ -51,7 +48,6 @@ impl<H: History> Ledger<H> {
             last_timestamp: 0,
             newest_transfer: 0,
             chain: Chain::default(),
-            mutant: None,
         }
     }
 
@@ -66,7 +62,6 @@ impl<H: History> Ledger<H> {
             last_timestamp: self.last_timestamp,
             newest_transfer: self.newest_transfer,
             chain: self.chain,
-            mutant: self.mutant,
         }
     }
 
@@ -76,13 +71,11 @@ impl<H: History> Ledger<H> {
     }
 
     /// Returns the number of accounts.
-    #[doc(hidden)]
     pub fn account_count(&self) -> usize {
         self.accounts.all().len()
     }
 
     /// Returns the number of open reservations.
-    #[doc(hidden)]
     pub fn reservation_count(&self) -> usize {
         self.reservations.len()
     }
@@ -95,7 +88,7 @@ impl<H: History> Ledger<H> {
     /// Returns the timestamp for a request with `events` events at clock reading `clock`. The clock need not be
     /// monotonic.
     pub fn request_time(&self, clock: u64, events: usize) -> u64 {
-        if planted!(self.mutant, InvariantMutant::ClockStepFollowed) {
+        if planted!("clock-step-followed") {
             return clock + events as u64;
         }
         clock.max(self.last_timestamp + 1) + events as u64

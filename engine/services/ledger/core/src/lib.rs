@@ -21,7 +21,6 @@ mod ledger;
 mod limits;
 mod list;
 mod memory;
-mod mutant;
 mod pending;
 mod positions;
 mod query;
@@ -39,10 +38,7 @@ pub use history::{Balances, Event, Found, History, Outcome};
 pub use ledger::{Ledger, MAX_CHANGE_EVENTS, MAX_RESULTS, MAX_TIMESTAMP};
 pub use limits::BalanceLimits;
 pub use memory::Memory;
-#[doc(hidden)]
-pub use mutant::InvariantMutant;
 pub use records::{Account, AccountBalance, ChangeEvent, ChangedAccount, Transfer};
-#[doc(hidden)]
 pub use redating::Redating;
 pub use snapshot::ReadError;
 pub use status::{AccountStatus, CreateResult, TransferStatus};

@@ -44,7 +44,6 @@ impl Ledger<Memory> {
 
 impl Memory {
     /// Estimates the memory of this history. Indexes by field are not included.
-    #[doc(hidden)]
     pub fn heap_bytes(&self) -> usize {
         let events =
             self.transfers.heap_bytes() + self.expiries.heap_bytes() + size_of_val(&*self.burnt);
@@ -107,7 +106,6 @@ impl Memory {
     }
 
     /// Like [`History::find`], for a part that was split off from `accounts`.
-    #[doc(hidden)]
     #[inline]
     pub fn find_with_accounts(&self, id: u128, accounts: &Memory) -> Found {
         match self.position(id) {

@@ -25,7 +25,7 @@ pub enum ReadError {
     Io(#[from] io::Error),
     /// The data is corrupt.
     #[error("the ledger state is corrupt: {0}")]
-    Damaged(&'static str),
+    Corrupt(&'static str),
 }
 
 impl<H: History> Ledger<H> {
@@ -194,7 +194,7 @@ impl Memory {
             let mut rest = &chunk[..];
             while !rest.is_empty() {
                 let first = Packed::first(rest);
-                let (event, others) = first.ok_or(ReadError::Damaged("an event is truncated"))?;
+                let (event, others) = first.ok_or(ReadError::Corrupt("an event is truncated"))?;
                 rest = others;
                 let event = event.unpack(|number| self.account(number));
                 let numbers = event.debit_account_number.max(event.credit_account_number);
@@ -227,7 +227,7 @@ fn for_each<T: Field>(
 ) -> Result<(), ReadError> {
     let count: u64 = take(source)?;
     let length = count.checked_mul(T::SIZE as u64);
-    let length = length.ok_or(ReadError::Damaged("an element count is too large"))?;
+    let length = length.ok_or(ReadError::Corrupt("an element count is too large"))?;
     // `take` keeps the buffer from reading ahead into bytes that belong to the caller.
     let mut values = BufReader::new(source.take(length));
     for _ in 0..count {
@@ -241,5 +241,5 @@ fn expect(source: &mut dyn Read, start: [u8; 8]) -> Result<(), ReadError> {
 }
 
 fn check(holds: bool, otherwise: &'static str) -> Result<(), ReadError> {
-    holds.then_some(()).ok_or(ReadError::Damaged(otherwise))
+    holds.then_some(()).ok_or(ReadError::Corrupt(otherwise))
 }

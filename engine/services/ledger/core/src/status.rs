@@ -36,8 +36,8 @@ macro_rules! statuses {
         impl CreateResult<$status> {
             /// Encodes the fields in order, little-endian.
             pub fn to_bytes(self) -> [u8; 16] {
-                let (status, timestamp) = (self.status.number(), self.timestamp);
-                (u128::from(status) << 64 | u128::from(timestamp)).to_le_bytes()
+                let status = u128::from(self.status.number());
+                (status << 64 | u128::from(self.timestamp)).to_le_bytes()
             }
 
             /// Decodes the output of [`to_bytes`](Self::to_bytes). Returns `None` if the status is unknown.

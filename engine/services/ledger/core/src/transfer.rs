@@ -1,8 +1,8 @@
 //! Validation of new transfers, in order of precedence, and their effect on accounts.
 
 use crate::{
-    Account, CreateResult, Found, History, InvariantMutant, Ledger, MAX_TIMESTAMP, Transfer,
-    TransferStatus, account::reject, batch::Creation,
+    Account, CreateResult, Found, History, Ledger, MAX_TIMESTAMP, Transfer, TransferStatus,
+    account::reject, batch::Creation,
 };
 use holdfast_planted::planted;
 
@@ -100,7 +100,7 @@ impl<H: History> Ledger<H> {
         let debit = self.accounts.at(debit_position);
         let credit = self.accounts.at(credit_position);
         reject! { TransferStatus:
-            debit.ledger != credit.ledger && !planted!(self.mutant, InvariantMutant::CreditLedgerUnchecked)
+            debit.ledger != credit.ledger && !planted!("credit-ledger-unchecked")
                 => AccountsMustHaveTheSameLedger,
             debit.ledger != new.ledger => TransferMustHaveTheSameLedgerAsAccounts,
         }
@@ -117,7 +117,7 @@ impl<H: History> Ledger<H> {
             credit.has(Account::CLOSED) => CreditAccountAlreadyClosed,
         }
         let amount = balanced(new, debit, credit);
-        if planted!(self.mutant, InvariantMutant::ReservedDebitsIgnored) {
+        if planted!("reserved-debits-ignored") {
             let mut unreserved = *debit;
             if debit.has(Account::DEBITS_MUST_NOT_EXCEED_CREDITS) {
                 unreserved.debits_pending = 0;

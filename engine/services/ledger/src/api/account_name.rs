@@ -1,12 +1,10 @@
 //! Account references in client requests.
 
 use super::{ledger, read_as};
-use crate::{
-    account_cache::{AccountCache, CachedAccount},
-    journal::id_of,
-};
+use crate::account_cache::{AccountCache, CachedAccount};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_host::{BoxFuture, Execution};
+use holdfast_ledger_state::id_of;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{borrow::Cow, collections::BTreeMap, fmt};

@@ -8,22 +8,20 @@ use super::{
     status::rejected_account,
     tables,
 };
-use crate::{
-    Change,
-    journal::{Class, Command, Journal, Named, Naming, names, naming},
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     call::cut,
     list_request, operations,
     page::{PageRequest, Position},
     table::{Operation, Reply},
-    time::Exact,
 };
 use holdfast_ledger::{
     Account, AccountFilter, AccountStatus, BalanceLimits, CreateResult, History, Ledger,
     MAX_TIMESTAMP, QueryFilter,
 };
+use holdfast_ledger_books::Change;
+use holdfast_ledger_state::{Class, Command, Journal, Named, Naming, names, naming};
+use holdfast_units::time::Exact;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -10,17 +10,14 @@ use super::{
     },
     create, read, tables,
 };
-use crate::{
-    Change,
-    journal::{
-        Batches, Class, Command, Description, Journal, JournalError, Outcome, closed_until,
-        described,
-    },
-};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{Account, AccountStatus, CreateResult, MAX_RESULTS, Transfer};
-use holdfast_tables::Service;
+use holdfast_ledger_books::Change;
+use holdfast_ledger_state::{
+    Batches, Class, Command, Description, Journal, JournalError, Outcome, closed_until, described,
+};
+use holdfast_tables::TableService;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The size of the journal commands above which a batch is split, in bytes.
@@ -259,7 +256,6 @@ pub fn describe_transfers<'a>(
 
 /// Like [`describe_transfers`], with each transfer's accounting date in days since 1970. A date in a closed period is
 /// replaced by the first day after that period. A transfer that posts a reservation may have a description of its own.
-#[doc(hidden)]
 pub fn describe_dated_transfers<'a>(
     context: &'a RequestContext<'_>,
     descriptions: Vec<(u128, String, Option<u32>)>,

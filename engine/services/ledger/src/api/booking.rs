@@ -1,18 +1,18 @@
 //! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
 use super::{create, ledger, read, sign::balance, status::rejected_transfer, tables};
-use crate::{
-    Change, Mutant,
-    journal::{DAY, Dated, Description, Journal, JournalError, Named, described, names},
-};
 use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_host::Execution;
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};
+use holdfast_ledger_books::Change;
+use holdfast_ledger_state::{
+    DAY, Dated, Description, Journal, JournalError, Named, described, names,
+};
 use holdfast_planted::planted;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_128;
 
-pub(super) use crate::journal::number_of;
+pub(super) use holdfast_ledger_state::number_of;
 
 /// Maximum number of transfers per transaction.
 pub(super) const MAX_PARTS: usize = 4_000;
@@ -186,7 +186,7 @@ pub(super) async fn create_chains(
     if chains.is_empty() {
         return Ok(Vec::new());
     }
-    if planted!(ledger(context)?.mutant, PartsApart) {
+    if planted!("parts-apart") {
         let transfers = chains.iter_mut().flatten();
         transfers.for_each(|transfer| transfer.flags = 0);
     }
@@ -264,7 +264,7 @@ pub(super) async fn book(
 ) -> Result<Result<bool, Cause>, Problem> {
     let id = description.id;
     let name = description.name.clone();
-    let command = crate::journal::Command::Describe(description);
+    let command = holdfast_ledger_state::Command::Describe(description);
     let described = context.propose_part::<Journal>(&command).await?;
     let closed = described
         .outcome
@@ -361,7 +361,7 @@ pub(super) fn shown(names: &BTreeMap<u128, Named>, account: u128) -> String {
 
 /// Formats a day number as a date.
 pub(super) fn date(day: u32) -> String {
-    let mut date = holdfast_api::time::format(u64::from(day) * DAY);
+    let mut date = holdfast_units::time::format(u64::from(day) * DAY);
     date.truncate(10);
     date
 }

@@ -12,9 +12,9 @@ use holdfast_api::{
     list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
-    time::Exact,
 };
 use holdfast_ledger::{Event, History, MAX_TIMESTAMP};
+use holdfast_units::time::Exact;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

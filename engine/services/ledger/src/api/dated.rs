@@ -10,9 +10,9 @@ use super::{
     sums::{Sums, sums},
     tables,
 };
-use crate::journal::{DAY, Dated, dated_after};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_ledger::{Account, Event};
+use holdfast_ledger_state::{DAY, Dated, dated_after};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of transactions per read. A read blocks all other use of the ledger.

@@ -7,9 +7,9 @@ use super::{
     tables,
     transactions::{PostingReply, TransactionReply},
 };
-use crate::journal::{Class, chart};
 use holdfast_api::{Consistency, Problem, RequestContext};
 use holdfast_ledger::Account;
+use holdfast_ledger_state::{Class, chart};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{

@@ -4,14 +4,14 @@ use super::{
     READ_ERRORS, READS, day,
     money::WithCurrency,
     reports::{
-        BalanceSheetReply, BalanceSheetReport, Books, IncomeReply, IncomeReport, IncomeRequest,
-        ReportRequest, TrialBalanceReply, TrialBalanceReport, balance_sheet_of, income_of,
-        income_period, trial_balance_of,
+        BalanceSheetReply, Books, IncomeReply, TrialBalanceReply, balance_sheet_of, books,
+        income_of, income_period, ledger_income, show_balance_sheet, show_income,
+        show_trial_balance, trial_balance_of,
     },
     translation::home_books,
 };
 use holdfast_api::{
-    HandlerResult, Problem, ProblemKind, RequestContext, Typed, TypedResponse, operations,
+    HandlerResult, Problem, ProblemKind, RequestContext, TypedResponse, operations,
     table::Operation,
 };
 use schemars::JsonSchema;
@@ -42,60 +42,65 @@ pub struct BalancesRequest {
 pub struct PeriodRequest {
     /// The first date to include, such as 2027-01-01.
     #[serde(skip_serializing_if = "Option::is_none")]
-    from: Option<String>,
+    pub(super) from: Option<String>,
     /// The last date to include, such as 2027-01-31.
     #[serde(skip_serializing_if = "Option::is_none")]
-    until: Option<String>,
+    pub(super) until: Option<String>,
     /// The ledger, such as a currency. Optional if there is only one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    ledger: Option<u32>,
+    pub(super) ledger: Option<u32>,
     /// Reports all currencies together, in the home currency.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     home: bool,
 }
 
 operations! {
-    /// [`TrialBalanceReport`], or the same in the home currency.
-    AnyTrialBalance: BalancesRequest => WithCurrency<TrialBalanceReply>, at TrialBalanceReport::PATH,
-        by |context, request| balances::<TrialBalanceReport>(context, request, trial_balance_of),
+    /// Reads the trial balance.
+    TrialBalance: BalancesRequest => WithCurrency<TrialBalanceReply>, at "/v1/ledger/trial-balance",
+        by |context, request| balances(context, request, trial_balance_of),
         Operation::read::<Self>("ledgerTrialBalance", READS, "Show the trial balance", "The trial balance.")
             .with_errors(ERRORS)
             .verb("trial-balance", &[]),
-        show: TrialBalanceReport::show;
+        show: show_trial_balance;
 
-    /// [`BalanceSheetReport`], or the same in the home currency.
-    AnyBalanceSheet: BalancesRequest => WithCurrency<BalanceSheetReply>, at BalanceSheetReport::PATH,
-        by |context, request| balances::<BalanceSheetReport>(context, request, balance_sheet_of),
+    /// Reads the balance sheet.
+    BalanceSheet: BalancesRequest => WithCurrency<BalanceSheetReply>, at "/v1/ledger/balance-sheet",
+        by |context, request| balances(context, request, balance_sheet_of),
         Operation::read::<Self>("ledgerBalanceSheet", READS, "Show the balance sheet", "The balance sheet.")
             .with_errors(ERRORS)
             .verb("balance-sheet", &[]),
-        show: BalanceSheetReport::show;
+        show: show_balance_sheet;
 
-    /// [`IncomeReport`], or the same in the home currency.
-    AnyIncome: PeriodRequest => WithCurrency<IncomeReply>, at IncomeReport::PATH, by income,
+    /// Reads the income statement.
+    Income: PeriodRequest => WithCurrency<IncomeReply>, at "/v1/ledger/income-statement", by income,
         Operation::read::<Self>("ledgerIncomeStatement", READS, "Show the income statement for a period", "The income statement.")
             .with_errors(ERRORS)
             .verb("income-statement", &[]),
-        show: IncomeReport::show;
+        show: show_income;
 }
 
 fn check_no_ledger(ledger: Option<u32>) -> Result<(), Problem> {
-    ledger.map_or(Ok(()), |_| {
+    if ledger.is_some() {
         let detail = "`home` covers all ledgers, so it cannot be combined with `ledger`";
-        Err(Problem::bad_request(detail))
-    })
+        return Err(Problem::bad_request(detail));
+    }
+    Ok(())
 }
 
-async fn balances<T: Typed<Request = ReportRequest>>(
+async fn balances<T>(
     context: RequestContext<'_>,
     BalancesRequest { date, ledger, home }: BalancesRequest,
-    report: fn(&Books) -> T::Reply,
-) -> HandlerResult<T::Reply> {
-    if !home {
-        return T::carry_out(context, ReportRequest { date, ledger }).await;
+    report: fn(&Books) -> T,
+) -> HandlerResult<T> {
+    if home {
+        check_no_ledger(ledger)?;
     }
-    check_no_ledger(ledger)?;
-    let books = home_books(&context, day("date", date.as_deref())?, true).await?;
+    let until = day("date", date.as_deref())?;
+    let books = if home {
+        home_books(&context, until, true).await?
+    } else {
+        books(&context, ledger, until, true).await?
+    };
     Ok(TypedResponse::from(report(&books)))
 }
 
@@ -103,17 +108,12 @@ async fn income(
     context: RequestContext<'_>,
     request: PeriodRequest,
 ) -> HandlerResult<WithCurrency<IncomeReply>> {
-    let period = IncomeRequest {
-        from: request.from,
-        until: request.until,
-        ledger: request.ledger,
-    };
     if !request.home {
-        return IncomeReport::carry_out(context, period).await;
+        return ledger_income(context, request).await;
     }
-    check_no_ledger(period.ledger)?;
+    check_no_ledger(request.ledger)?;
 
-    let (before, until) = income_period(&period)?;
+    let (before, until) = income_period(&request)?;
     let mut books = home_books(&context, until, false).await?;
     if before.is_some() {
         let before = home_books(&context, before, false).await?.lines;

@@ -7,18 +7,16 @@ use super::{
     sign::flip_limits,
     tables,
 };
-use crate::{Change, journal::names};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
     table::{Operation, Reply},
 };
 use holdfast_ledger::BalanceLimits;
+use holdfast_ledger_books::Change;
+use holdfast_ledger_state::names;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-/// The data version that introduced per-account limits.
-const SINCE: u32 = 4;
 
 /// The new balance limits of an account.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -68,10 +66,9 @@ async fn limit(context: RequestContext<'_>, request: LimitRequest) -> HandlerRes
         names(reader, [id])
     });
     let class = named.await?.remove(&id).and_then(|named| named.class);
-    let [floor, ceiling] = [request.floor, request.ceiling].map(|bound| bound.map(|bound| bound.0));
+    let floor = request.floor.map(|floor| floor.0);
+    let ceiling = request.ceiling.map(|ceiling| ceiling.0);
     let [floor, ceiling] = flip_limits(class, floor, ceiling);
-    let known = context.backend.tables.require(SINCE).await;
-    known.map_err(|error| context.backend.not_applied(error))?;
     let limits = BalanceLimits {
         floor: floor.unwrap_or(i128::MIN),
         ceiling: ceiling.unwrap_or(i128::MAX),

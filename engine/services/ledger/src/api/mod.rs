@@ -24,15 +24,12 @@ mod transactions;
 mod transfers;
 mod translation;
 
-#[doc(hidden)]
-pub use crate::journal::LATE_SUFFIXES;
 pub use account_name::{AccountName, account_ids};
 
 pub use accounts::{
     AccountReply, AccountRequest, Accounts, AccountsReply, AccountsRequest, BalanceRule,
     GetAccount, Open, OpenRequest,
 };
-#[doc(hidden)]
 pub use batch::first_open_day;
 pub use batch::{are_booked, book_all, describe_dated_transfers, describe_transfers, open_all};
 pub use booking::is_of_closed_period;
@@ -45,45 +42,44 @@ pub use journal::{
 pub use limits::{Limit, LimitRequest};
 pub use money::{Amount, WithCurrency};
 pub use number::{Number, Signed};
-#[doc(hidden)]
 pub use periods::PeriodChecks;
-pub use periods::{Close, CloseReply, CloseRequest};
+pub use periods::{CloseReply, CloseRequest};
 pub use reports::{
-    BalanceSheet, BalanceSheetReply, BalanceSheetReport, Income, IncomeReply, IncomeReport,
-    IncomeRequest, ReportRequest, Section, SectionLine, TrialBalance, TrialBalanceLine,
-    TrialBalanceReply, TrialBalanceReport,
+    BalanceSheetReply, IncomeReply, Section, SectionLine, TrialBalanceLine, TrialBalanceReply,
 };
 pub use reservations::{Reservations, ReservationsReply};
-pub use statement::{Statement, StatementEntry, StatementReply, StatementReport, StatementRequest};
+pub use statement::{Statement, StatementEntry, StatementReply, StatementRequest};
 pub use transactions::{
-    Book, BookAmounts, BookAmountsRequest, BookRequest, GetTransaction, PostingReply, Reverse,
-    ReverseRequest, TransactionReply, TransactionRequest,
+    Book, BookAmountsRequest, BookRequest, GetTransaction, PostingReply, Reverse, ReverseRequest,
+    TransactionReply, TransactionRequest,
 };
 pub use transfers::{
     GetTransfer, ReservationState, TransferKind, Transferred, Transfers, TransfersReply,
     TransfersRequest, Write, WriteRequest,
 };
-#[doc(hidden)]
 pub use translation::FixedValues;
 
-use crate::{Change, LedgerHandle, Whole, journal::DAY};
+use crate::LedgerHandle;
 use bytes::Bytes;
 use holdfast_api::{
     Consistency, Problem, ProblemKind as P, RequestContext, Scope,
     backend::{READ, unread},
-    table::Service,
-    time, typed_paths,
+    parse_rfc3339,
+    table::Routes,
+    typed_paths,
 };
 use holdfast_host::Execution;
 use holdfast_ledger::Ledger;
+use holdfast_ledger_books::{Change, Whole};
+use holdfast_ledger_state::DAY;
 use holdfast_tables::{Reader, SqlError};
-use home_reports::{AnyBalanceSheet, AnyIncome, AnyTrialBalance};
+use home_reports::{BalanceSheet, Income, TrialBalance};
 use periods::{CloseAndWarn, ClosePeriod};
 use rates::{DeleteRate, GetHomeCurrency, ListRates, SetHomeCurrency, SetRate};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "ledger",
     about: "Double-entry bookkeeping: accounts, and immutable transfers between them. Amounts are integers in minor units, \
      such as cents. The client chooses the ids, so requests are idempotent.",
@@ -92,15 +88,15 @@ const DEFINITION: Service = Service {
         GetAccount, Open;
         Limit;
         Reservations;
-        StatementReport;
+        Statement;
         Changes, Transfers;
         GetTransfer, Write;
-        GetTransaction, BookAmounts;
+        GetTransaction, Book;
         Reverse;
         Journal;
-        AnyTrialBalance;
-        AnyBalanceSheet;
-        AnyIncome;
+        TrialBalance;
+        BalanceSheet;
+        Income;
         CloseAndWarn;
         ClosePeriod;
         ExportJournal;
@@ -108,16 +104,16 @@ const DEFINITION: Service = Service {
         ListRates;
         SetRate, DeleteRate;
     ),
-    tables: Some(|services, _| {
+    tables: Some(|services| {
         services
-            .with(crate::journal::rates::Rates)
-            .with(crate::journal::Journal)
-            .with(crate::journal::Batches)
-            .with(crate::journal::Dates)
+            .with(holdfast_ledger_state::rates::Rates)
+            .with(holdfast_ledger_state::Journal)
+            .with(holdfast_ledger_state::Batches)
+            .with(holdfast_ledger_state::Dates)
             .coupled(&["journal", "journal-batches"])
     }),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const READS: Scope = Scope::new("ledger:read");
@@ -152,8 +148,8 @@ fn ledger<'a>(context: &'a RequestContext<'_>) -> Result<&'a LedgerHandle, Probl
         let detail = "the ledger is disabled on this node: set `ledger.enabled = true`";
         Problem::new(P::NotFound, detail)
     })?;
-    match ledger.fault() {
-        Some(fault) => Err(Problem::new(P::Unavailable, fault)),
+    match ledger.error() {
+        Some(error) => Err(Problem::new(P::Unavailable, error)),
         None => Ok(ledger),
     }
 }
@@ -203,15 +199,15 @@ async fn create<T>(
     result: impl Fn(&[u8; 16]) -> Option<T>,
 ) -> Result<Vec<T>, Problem> {
     let response = propose(context, change).await?;
-    let results = crate::results(&response, result);
+    let results = holdfast_ledger_books::results(&response, result);
     results.ok_or_else(|| Problem::new(P::Internal, "unexpected response from the ledger"))
 }
 
 /// Parses an optional time parameter: an RFC 3339 timestamp or a date.
 fn moment(name: &str, text: Option<&str>) -> Result<Option<u64>, Problem> {
     let read = |text: &str| {
-        let time = time::parse_rfc3339(text);
-        let time = time.or_else(|| time::parse_rfc3339(&format!("{text}T00:00:00Z")));
+        let time = parse_rfc3339(text);
+        let time = time.or_else(|| parse_rfc3339(&format!("{text}T00:00:00Z")));
         let expected = || {
             let detail = format!(
                 "`{name}` must be a time such as 2027-01-31T12:00:00Z, or a date, not `{text}`"
@@ -226,7 +222,7 @@ fn moment(name: &str, text: Option<&str>) -> Result<Option<u64>, Problem> {
 /// Parses an optional date parameter into days since 1970-01-01.
 fn day(name: &str, text: Option<&str>) -> Result<Option<u32>, Problem> {
     let read = |text: &str| {
-        let time = time::parse_rfc3339(&format!("{text}T00:00:00Z"));
+        let time = parse_rfc3339(&format!("{text}T00:00:00Z"));
         let expected = || {
             let detail = format!(
                 "`{name}` must be a date between 1970 and 2554 such as 2027-01-31, not `{text}`"

@@ -1,7 +1,6 @@
 //! Decimal amounts, for ledgers whose number is the ISO 4217 code of a currency.
 
 use super::Number;
-use holdfast_api::HandlerResult;
 use iso_currency::Currency;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
@@ -33,7 +32,6 @@ pub(super) fn format(currency: Option<Currency>, minor: impl Display) -> String 
 /// A report, and the currency of its ledger.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "{T}")]
-#[non_exhaustive]
 pub struct WithCurrency<T> {
     /// The report. Its amounts are in minor units.
     #[serde(flatten)]
@@ -61,17 +59,9 @@ impl<T> WithCurrency<T> {
     }
 }
 
-/// Drops the currency from a handler's reply, for the operation types that were released without it.
-pub(super) async fn without_currency<T>(
-    handler: impl Future<Output = HandlerResult<WithCurrency<T>>>,
-) -> HandlerResult<T> {
-    Ok(handler.await?.into_reply().report.into())
-}
-
 /// An amount in a request: an integer in minor units, or a string with a decimal point or a currency in major units.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Amount {
     /// An integer, such as `11900`.
     Minor(Number),

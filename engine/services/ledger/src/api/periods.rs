@@ -11,15 +11,15 @@ use super::{
     status::transfer_exists,
     tables,
 };
-use crate::journal::{
-    Class, Command, DAY, Description, Journal, JournalError, chart, closed_until, names,
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
     table::{Operation, Reply},
 };
 use holdfast_host::BoxFuture;
 use holdfast_ledger::{Account, TransferStatus};
+use holdfast_ledger_state::{
+    Class, Command, DAY, Description, Journal, JournalError, chart, closed_until, names,
+};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,6 @@ const WARNINGS_TIMEOUT: Duration = Duration::from_secs(3);
 const TRANSIT_PREFIX: &str = "assets:in-transit:";
 
 /// Describes, in one sentence each, the work that other services have not finished for the days up to the given one.
-#[doc(hidden)]
 pub struct PeriodChecks(pub Box<Check>);
 
 type Check = dyn Fn(u32) -> BoxFuture<'static, Result<Vec<String>, Problem>> + Send + Sync;
@@ -115,9 +114,6 @@ operations! {
         .with_errors(WRITE_ERRORS)
         .with_body::<Self>("The equity account that receives the net income of the period.")
         .verb("close", &[]);
-
-    /// Closes the books through a date.
-    Close: CloseRequest => CloseReply, at CloseAndWarn::PATH, by close_unchecked, CloseAndWarn::OPERATION;
 }
 
 /// A valid request to close the books.
@@ -270,14 +266,6 @@ async fn close_and_warn(
     close_period(context, ClosePeriodRequest { date, into, force }).await
 }
 
-async fn close_unchecked(
-    context: RequestContext<'_>,
-    request: CloseRequest,
-) -> HandlerResult<CloseReply> {
-    let period = Period::of(&context, &request.date, request.into.as_ref()).await?;
-    Ok(period.close(&context).await?.into())
-}
-
 /// Books a closing entry that moves income and expense balances to an equity account. Returns the id of the last such
 /// entry, if there was anything to move.
 async fn end_period(
@@ -336,7 +324,8 @@ fn ending(lines: &[Line], equity: u128, ledger: u32) -> [Vec<Side>; 2] {
     let debits = earned_lines().map(|line| side(line.id, line.credits.saturating_sub(line.debits)));
     let credits =
         earned_lines().map(|line| side(line.id, line.debits.saturating_sub(line.credits)));
-    let (mut debits, mut credits): (Vec<_>, Vec<_>) = (debits.collect(), credits.collect());
+    let mut debits: Vec<_> = debits.collect();
+    let mut credits: Vec<_> = credits.collect();
     let debit = sum(&debits);
     let credit = sum(&credits);
     debits.push(side(equity, credit.saturating_sub(debit)));

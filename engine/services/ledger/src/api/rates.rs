@@ -1,14 +1,14 @@
 //! The home currency and its exchange rates.
 
 use super::{READ_ERRORS, READS, WRITE_ERRORS, WRITES, ledger, tables};
-use crate::journal::{
-    Periods,
-    rates::{self, RateCommand, Rates},
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, RequestContext, TypedResponse, list_request, operations,
     page::{Page, Position},
     table::{Operation, Reply},
+};
+use holdfast_ledger_state::{
+    Periods,
+    rates::{self, RateCommand, Rates},
 };
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::Reader;

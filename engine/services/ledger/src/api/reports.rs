@@ -1,19 +1,17 @@
 //! Accounting reports: the trial balance, the balance sheet and the income statement.
 
 use super::{
-    Number, READ_ERRORS, READS,
+    Number,
     booking::{date, shown},
     dated::accounts_on,
     day,
+    home_reports::PeriodRequest,
     money::{self, WithCurrency},
     sign::balance,
     tables,
 };
-use crate::journal::{Class, chart, closed_until};
-use holdfast_api::{
-    Consistency, HandlerResult, Problem, RequestContext, TypedResponse, operations,
-    table::Operation,
-};
+use holdfast_api::{Consistency, HandlerResult, Problem, RequestContext, TypedResponse};
+use holdfast_ledger_state::{Class, chart, closed_until};
 use iso_currency::Currency;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -73,18 +71,6 @@ pub(super) async fn books(
     })
 }
 
-/// A request for a report as of a date.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct ReportRequest {
-    /// The last date to include, such as 2027-01-31. By default, all booked transactions are included.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub date: Option<String>,
-    /// The ledger, such as a currency. Optional if there is only one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ledger: Option<u32>,
-}
-
 /// A trial balance: all accounts with their balances. Total debits equal total credits.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TrialBalanceReply {
@@ -129,65 +115,6 @@ fn table<const N: usize>(rows: &[[String; N]]) -> String {
     text
 }
 
-operations! {
-    /// Reads the trial balance.
-    TrialBalanceReport: ReportRequest => WithCurrency<TrialBalanceReply>, at "/v1/ledger/trial-balance", by trial_balance,
-        Operation::read::<Self>(
-            "ledgerTrialBalance",
-            READS,
-            "Show the trial balance",
-            "The trial balance.",
-        )
-        .with_errors(READ_ERRORS)
-        .verb("trial-balance", &[]),
-        show: show_trial_balance;
-
-    /// Reads the balance sheet.
-    BalanceSheetReport: ReportRequest => WithCurrency<BalanceSheetReply>, at "/v1/ledger/balance-sheet", by balance_sheet,
-        Operation::read::<Self>(
-            "ledgerBalanceSheet",
-            READS,
-            "Show the balance sheet",
-            "The balance sheet.",
-        )
-        .with_errors(READ_ERRORS)
-        .verb("balance-sheet", &[]),
-        show: show_balance_sheet;
-
-    /// Reads the income statement.
-    IncomeReport: IncomeRequest => WithCurrency<IncomeReply>, at "/v1/ledger/income-statement", by income,
-        Operation::read::<Self>(
-            "ledgerIncomeStatement",
-            READS,
-            "Show the income statement for a period",
-            "The income statement.",
-        )
-        .with_errors(READ_ERRORS)
-        .verb("income-statement", &[]),
-        show: show_income;
-
-    /// [`TrialBalanceReport`] without the currency.
-    TrialBalance: ReportRequest => TrialBalanceReply, at TrialBalanceReport::PATH,
-        by |context, request| money::without_currency(trial_balance(context, request)), TrialBalanceReport::OPERATION;
-
-    /// [`BalanceSheetReport`] without the currency.
-    BalanceSheet: ReportRequest => BalanceSheetReply, at BalanceSheetReport::PATH,
-        by |context, request| money::without_currency(balance_sheet(context, request)), BalanceSheetReport::OPERATION;
-
-    /// [`IncomeReport`] without the currency.
-    Income: IncomeRequest => IncomeReply, at IncomeReport::PATH,
-        by |context, request| money::without_currency(income(context, request)), IncomeReport::OPERATION;
-}
-
-async fn trial_balance(
-    context: RequestContext<'_>,
-    request: ReportRequest,
-) -> HandlerResult<WithCurrency<TrialBalanceReply>> {
-    let until = day("date", request.date.as_deref())?;
-    let books = books(&context, request.ledger, until, true).await?;
-    Ok(TypedResponse::from(trial_balance_of(&books)))
-}
-
 pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply> {
     let lines = books
         .lines
@@ -213,7 +140,7 @@ pub(super) fn trial_balance_of(books: &Books) -> WithCurrency<TrialBalanceReply>
     WithCurrency::new(reply, books.ledger)
 }
 
-fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
+pub(super) fn show_trial_balance(reply: &WithCurrency<TrialBalanceReply>) -> String {
     let currency = reply.unit();
     let reply = &reply.report;
     let mut rows = vec![["account", "debit", "credit"].map(str::to_owned)];
@@ -317,15 +244,6 @@ pub struct BalanceSheetReply {
     pub others: Section,
 }
 
-async fn balance_sheet(
-    context: RequestContext<'_>,
-    request: ReportRequest,
-) -> HandlerResult<WithCurrency<BalanceSheetReply>> {
-    let until = day("date", request.date.as_deref())?;
-    let books = books(&context, request.ledger, until, true).await?;
-    Ok(TypedResponse::from(balance_sheet_of(&books)))
-}
-
 pub(super) fn balance_sheet_of(
     Books { lines, ledger, .. }: &Books,
 ) -> WithCurrency<BalanceSheetReply> {
@@ -341,7 +259,7 @@ pub(super) fn balance_sheet_of(
     WithCurrency::new(reply, *ledger)
 }
 
-fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
+pub(super) fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
     let currency = reply.unit();
     let reply = &reply.report;
     let mut rows = reply.assets.rows("assets", currency);
@@ -355,21 +273,6 @@ fn show_balance_sheet(reply: &WithCurrency<BalanceSheetReply>) -> String {
         rows.extend(reply.others.rows("accounts without a type", currency));
     }
     table(&rows)
-}
-
-/// A request for the income statement of a period.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct IncomeRequest {
-    /// The first date to include, such as 2027-01-01.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub from: Option<String>,
-    /// The last date to include, such as 2027-01-31.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub until: Option<String>,
-    /// The ledger, such as a currency. Optional if there is only one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ledger: Option<u32>,
 }
 
 /// An income statement.
@@ -387,7 +290,7 @@ pub struct IncomeReply {
 
 /// Returns the day before the period of a request, and its last day.
 pub(super) fn income_period(
-    request: &IncomeRequest,
+    request: &PeriodRequest,
 ) -> Result<(Option<u32>, Option<u32>), Problem> {
     let from = day("from", request.from.as_deref())?;
     let until = day("until", request.until.as_deref())?;
@@ -398,9 +301,10 @@ pub(super) fn income_period(
     Ok((from.and_then(|from| from.checked_sub(1)), until))
 }
 
-async fn income(
+/// Computes the income statement of one ledger.
+pub(super) async fn ledger_income(
     context: RequestContext<'_>,
-    request: IncomeRequest,
+    request: PeriodRequest,
 ) -> HandlerResult<WithCurrency<IncomeReply>> {
     let (before, until) = income_period(&request)?;
     let mut period = books(&context, request.ledger, until, false).await?;
@@ -432,7 +336,7 @@ pub(super) fn income_of(Books { lines, ledger, .. }: &Books) -> WithCurrency<Inc
     WithCurrency::new(reply, *ledger)
 }
 
-fn show_income(reply: &WithCurrency<IncomeReply>) -> String {
+pub(super) fn show_income(reply: &WithCurrency<IncomeReply>) -> String {
     let currency = reply.unit();
     let reply = &reply.report;
     let mut rows = reply.income.rows("income", currency);

@@ -1,8 +1,8 @@
 //! The sign convention of balances and limits, which depends on the account type.
 
 use super::Signed;
-use crate::journal::Class;
 use holdfast_ledger::BalanceLimits;
+use holdfast_ledger_state::Class;
 
 /// Formats a balance with the account type's sign convention: debits minus credits for assets and expenses, otherwise
 /// credits minus debits.

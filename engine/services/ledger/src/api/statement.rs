@@ -17,9 +17,9 @@ use holdfast_api::{
     list_request, operations,
     page::{PageRequest, Position},
     table::Operation,
-    time::Exact,
 };
 use holdfast_ledger::{AccountFilter, Event};
+use holdfast_units::time::Exact;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -120,7 +120,7 @@ impl Position for EntryPosition {
 
 operations! {
     /// Lists an account's transfers with the running balance.
-    StatementReport: StatementRequest => WithCurrency<StatementReply>, at "/v1/ledger/accounts/{id}/statement", by statement,
+    Statement: StatementRequest => WithCurrency<StatementReply>, at "/v1/ledger/accounts/{id}/statement", by statement,
         Operation::read::<Self>(
             "ledgerStatement",
             READS,
@@ -131,10 +131,6 @@ operations! {
         .verb("statement", &[]),
         header: "TIME\tID\tCOUNTERPART\tCHANGE\tBALANCE\tKIND\tAMOUNT\tTOTAL\tDESCRIPTION",
         show: show_statement;
-
-    /// [`StatementReport`] without the currency.
-    Statement: StatementRequest => StatementReply, at StatementReport::PATH,
-        by |context, request| money::without_currency(statement(context, request)), StatementReport::OPERATION;
 }
 
 async fn statement(
@@ -194,7 +190,8 @@ fn show_statement(reply: &WithCurrency<StatementReply>) -> String {
         } = entry;
         let mut row = format!("{created_at}\t{id}\t{other}\t{change}\t{balance}\t{kind}");
         if currency.is_some() {
-            let [change, balance] = [change, balance].map(|amount| money::format(currency, amount));
+            let change = money::format(currency, change);
+            let balance = money::format(currency, balance);
             let text = entry.description.as_deref().unwrap_or_default();
             row += &format!(
                 "\t{change}\t{balance}\t{}",

@@ -13,18 +13,15 @@ use super::{
     read, read_as, tables,
     transfers::event_of,
 };
-use crate::{
-    Mutant,
-    journal::{DAY, Description, described},
-};
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, operations,
     table::{Operation, Reply},
-    time::Exact,
 };
 use holdfast_host::Execution;
 use holdfast_ledger::{Event, History, Ledger, Transfer, TransferStatus};
+use holdfast_ledger_state::{DAY, Description, described};
 use holdfast_planted::planted;
+use holdfast_units::time::Exact;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -40,9 +37,8 @@ const MAX_WORDS: usize = 16 << 10;
 /// Maximum number of attempts to reverse a transaction.
 const MAX_REVERSALS: u32 = 100;
 
-/// A transaction to book.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+/// A transaction to book, with its amounts in minor units.
+#[derive(Clone, Debug)]
 pub struct BookRequest {
     /// The transaction id: any unique string, such as an invoice number. A transaction that is resent with the same id
     /// is booked only once.
@@ -52,16 +48,12 @@ pub struct BookRequest {
     /// The accounts to credit, each with its amount. Total credits must equal total debits.
     pub credit: BTreeMap<String, Number>,
     /// The description.
-    #[serde(default)]
     pub description: String,
     /// The accounting date, such as 2027-01-31. Defaults to the date of booking.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<String>,
     /// Key-value metadata, such as a customer or an order.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, String>,
     /// A client-defined reason code.
-    #[serde(default = "first_code")]
     pub code: u16,
 }
 
@@ -69,7 +61,6 @@ pub struct BookRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "BookRequest")]
-#[non_exhaustive]
 pub struct BookAmountsRequest {
     /// The transaction id: any unique string, such as an invoice number. A transaction that is resent with the same id
     /// is booked only once.
@@ -471,7 +462,7 @@ async fn transaction(
 
 operations! {
     /// Books a transaction.
-    BookAmounts: BookAmountsRequest => TransactionReply, at "/v1/ledger/transactions/{id}", by book_amounts,
+    Book: BookAmountsRequest => TransactionReply, at "/v1/ledger/transactions/{id}", by book,
         Operation::change::<Self>(
             Method::PUT,
             "ledgerBook",
@@ -484,9 +475,6 @@ operations! {
         .with_body::<Self>("The transaction.")
         .verb("book", &[("notes", "note")]),
         show: |reply| reply.text();
-
-    /// [`BookAmounts`] with amounts in minor units.
-    Book: BookRequest => TransactionReply, at BookAmounts::PATH, by book, BookAmounts::OPERATION;
 
     /// Reads a transaction.
     GetTransaction: TransactionRequest => TransactionReply, at Book::PATH, by get_transaction,
@@ -516,15 +504,6 @@ operations! {
 }
 
 async fn book(
-    context: RequestContext<'_>,
-    request: BookRequest,
-) -> HandlerResult<TransactionReply> {
-    let accounts: Vec<AccountName> = request.accounts().collect();
-    let ids = Ids::resolve(&context, accounts.iter()).await?;
-    book_resolved(context, request, &ids).await
-}
-
-async fn book_amounts(
     context: RequestContext<'_>,
     request: BookAmountsRequest,
 ) -> HandlerResult<TransactionReply> {
@@ -600,7 +579,7 @@ async fn reverse(
 ) -> HandlerResult<TransactionReply> {
     let found = transaction(&context, &request.id, Consistency::Linearizable);
     let (original, events) = found.await?;
-    let is_blind = planted!(ledger(&context)?.mutant, ReversedAgain);
+    let is_blind = planted!("reversed-again");
     if let Some(by) = original.reversed_by.filter(|_| !is_blind) {
         let known = transaction(&context, &by, Consistency::Stale);
         return known.await.map(|(reply, _)| reply.into());

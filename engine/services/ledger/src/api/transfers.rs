@@ -6,16 +6,16 @@ use super::{
     booking::{Cause, Words, create_all, transfer_problem},
     create, first_code, first_ledger, read,
 };
-use crate::Change;
 use holdfast_api::{
     Consistency, HandlerResult, Problem, ProblemKind as P, RequestContext, TypedResponse,
     operations,
     table::{Operation, Reply},
-    time::Exact,
 };
 use holdfast_ledger::{
     CreateResult, Event, Found, History, Ledger, MAX_RESULTS, Outcome, Transfer, TransferStatus,
 };
+use holdfast_ledger_books::Change;
+use holdfast_units::time::Exact;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -10,12 +10,12 @@ use super::{
     sums::sums,
     tables,
 };
-use crate::journal::{
+use holdfast_api::{Backend, Consistency, Problem, ProblemKind, RequestContext};
+use holdfast_host::BoxFuture;
+use holdfast_ledger_state::{
     Class, DAY, date_of,
     rates::{self, Rate, missing_rate},
 };
-use holdfast_api::{Backend, Consistency, Problem, ProblemKind, RequestContext};
-use holdfast_host::BoxFuture;
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::rejection::separated;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,6 @@ const CLOSED_REVALUATION: &str = "equity:currency-revaluation";
 const LAST_DAY: u32 = u32::MAX;
 
 /// The amounts of one foreign currency that documents have fixed in the home currency, such as the VAT of invoices.
-#[doc(hidden)]
 pub trait FixedValues: Send + Sync + 'static {
     /// Returns, by account, the sum of such amounts until the end of a day, and its value in the home currency.
     fn until<'a>(
@@ -143,8 +142,10 @@ impl Foreign<'_> {
         let day = |date: Date| u32::try_from(date.number()).unwrap_or(0);
         let (current, later) = self.rates_from(first);
         let within = later.partition_point(|rate| day(rate.date) <= last);
+        if within > 0 {
+            return Some(day(later[within / 2].date) - 1);
+        }
         match current {
-            _ if within > 0 => Some(day(later[within / 2].date) - 1),
             Some(rate) => Some(day(rate.expires())).filter(|expires| *expires < last),
             // Without a rate, the error must name the first day that needs one.
             None => (first < last).then(|| first.midpoint(last)),
@@ -245,19 +246,28 @@ impl Foreign<'_> {
         let mut lines = Vec::new();
         for line in accounts.await?.into_values() {
             let balance = balance(&line)?;
-            let value = match fixed.get(&line.name) {
-                _ if line.name.starts_with(CONVERSION) => continue,
-                _ if is_historical(&line) => self.values.get(&line.id).copied().unwrap_or_default(),
+            if line.name.starts_with(CONVERSION) {
+                continue;
+            }
+
+            let value = if is_historical(&line) {
+                self.values.get(&line.id).copied().unwrap_or_default()
+            } else if let Some(&[amount, value]) = fixed.get(&line.name)
+                && (amount != 0 || balance == 0)
+            {
                 // Other entries, such as a remittance in the foreign currency, take a proportional part of the value.
-                Some(&[amount, value]) if amount != 0 || balance == 0 => {
-                    let scaled = i64::try_from(value).ok().zip(i64::try_from(amount).ok());
-                    let scaled = scaled.and_then(|(value, amount)| match self.home.major(value) {
-                        value if amount == balance => Some(value),
-                        value => value.share(balance, amount, self.home.exponent()),
-                    });
-                    scaled.ok_or_else(|| too_large(&line))?
+                let (Ok(value), Ok(amount)) = (i64::try_from(value), i64::try_from(amount)) else {
+                    return Err(too_large(&line));
+                };
+                let value = self.home.major(value);
+                if amount == balance {
+                    value
+                } else {
+                    let share = value.share(balance, amount, self.home.exponent());
+                    share.ok_or_else(|| too_large(&line))?
                 }
-                _ => self.convert(&line, balance, cutoff.valued_on)?,
+            } else {
+                self.convert(&line, balance, cutoff.valued_on)?
             };
             let value = self.round(&line, value)?;
             lines.push(with_balance(line, value.into()));
@@ -354,7 +364,7 @@ pub(super) async fn home_books(
     super::ledger(context)?;
     let settings = tables(context, Consistency::Linearizable, |reader| {
         let home = separated(rates::require_home(reader))?;
-        Ok((home, crate::journal::closed_until(reader)?))
+        Ok((home, holdfast_ledger_state::closed_until(reader)?))
     });
     let (home, closed_until) = settings.await?;
     let home = home?;

@@ -1,7 +1,7 @@
 //! Applies many journal commands in one log entry.
 
 use crate::{Command, Journal, JournalError};
-use holdfast_tables::{Change, Fault, Schema, Service};
+use holdfast_tables::{ApplyError, Change, Schema, TableService};
 
 /// The result of one command: see [`Journal`]'s outcome and rejection.
 pub type Outcome = Result<Option<u32>, JournalError>;
@@ -9,10 +9,10 @@ pub type Outcome = Result<Option<u32>, JournalError>;
 /// The table service for batches of journal commands. Each command succeeds or is rejected on its own.
 pub struct Batches;
 
-impl Service for Batches {
+impl TableService for Batches {
     type Command = Vec<Command>;
     type Outcome = Vec<Outcome>;
-    type Refusal = JournalError;
+    type Rejection = JournalError;
 
     const SINCE: u32 = 20;
     const SCHEMA: Schema = Schema {
@@ -24,14 +24,14 @@ impl Service for Batches {
         &self,
         change: &mut Change<'_>,
         commands: Vec<Command>,
-    ) -> Result<Vec<Outcome>, Fault<JournalError>> {
+    ) -> Result<Vec<Outcome>, ApplyError<JournalError>> {
         let mut outcomes = Vec::with_capacity(commands.len());
         for command in commands {
             // A journal command writes nothing before it is rejected, so it needs no savepoint of its own.
             outcomes.push(match Journal.apply(change, command) {
                 Ok(closed) => Ok(closed),
-                Err(Fault::Refused(rejection)) => Err(rejection),
-                Err(error @ Fault::Sql(_)) => return Err(error),
+                Err(ApplyError::Rejected(rejection)) => Err(rejection),
+                Err(error @ ApplyError::Sql(_)) => return Err(error),
             });
         }
 

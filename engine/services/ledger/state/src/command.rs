@@ -1,3 +1,5 @@
+//! The journal's commands and errors.
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,9 @@
 //! Lists the transactions that have an accounting date, in the order in which they were described.
 
 use crate::JournalError;
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 
 /// The owner of the index that the list needs. It is a service of its own, because older versions reject a database with
@@ -12,10 +14,10 @@ pub struct Dates;
 #[derive(Serialize, Deserialize)]
 pub enum NoCommand {}
 
-impl Service for Dates {
+impl TableService for Dates {
     type Command = NoCommand;
     type Outcome = ();
-    type Refusal = JournalError;
+    type Rejection = JournalError;
 
     const SINCE: u32 = 30;
     const SCHEMA: Schema = Schema {
@@ -27,7 +29,11 @@ impl Service for Dates {
         }],
     };
 
-    fn apply(&self, _: &mut Change<'_>, command: NoCommand) -> Result<(), Fault<JournalError>> {
+    fn apply(
+        &self,
+        _: &mut Change<'_>,
+        command: NoCommand,
+    ) -> Result<(), ApplyError<JournalError>> {
         match command {}
     }
 }
@@ -35,9 +41,13 @@ impl Service for Dates {
 /// A description that has an accounting date. Its transfers may not exist yet, or ever.
 #[derive(Clone, Debug)]
 pub struct Dated {
+    /// The id of the transaction's first transfer.
     pub id: u128,
+    /// The transaction id that the client chose.
     pub name: String,
+    /// The accounting date, in days since 1970.
     pub day: u32,
+    /// Whether it is a closing entry.
     pub ends_period: bool,
     /// The log's time, which never decreases.
     pub described_at: i64,

@@ -28,6 +28,7 @@ pub struct Periods<'a> {
 }
 
 impl<'a> Periods<'a> {
+    /// Reads the end of the closed periods.
     pub fn read(reader: Reader<'a>) -> Result<Self, SqlError> {
         Ok(Periods {
             reader,

@@ -2,7 +2,6 @@
 //! itself.
 //!
 //! `holdfast-ledger-service` serves them.
-#![doc(hidden)]
 
 mod batches;
 mod command;

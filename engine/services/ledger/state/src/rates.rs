@@ -2,7 +2,7 @@
 
 use holdfast_money::{Currency, Date, Number};
 use holdfast_tables::{
-    Change, Migration, Reader, Row, Schema, Service, SqlError, params,
+    Change, Migration, Reader, Row, Schema, SqlError, TableService, params,
     rejection::{Applied, CommandError, conflict, invalid, not_found},
 };
 use serde::{Deserialize, Serialize};
@@ -21,10 +21,13 @@ pub struct Rates;
 /// A change to the home currency or its rates.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RateCommand {
+    /// Sets the home currency.
     SetHome(Currency),
     /// Sets a rate, or deletes it if `rate` is `None`.
     SetRate {
+        /// The foreign currency.
         currency: Currency,
+        /// The first day on which the rate applies.
         date: Date,
         /// A decimal. Postcard cannot decode a [`Number`].
         rate: Option<String>,
@@ -34,10 +37,10 @@ pub enum RateCommand {
     },
 }
 
-impl Service for Rates {
+impl TableService for Rates {
     type Command = RateCommand;
     type Outcome = ();
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SINCE: u32 = 30;
     const SCHEMA: Schema = Schema {
@@ -133,6 +136,7 @@ fn set_rate(
 /// An exchange rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
+    /// The foreign currency.
     pub currency: Currency,
     /// The first day on which it applies.
     pub date: Date,
@@ -214,8 +218,11 @@ pub fn missing_rate(currency: Currency, home: Currency, date: Date) -> CommandEr
 /// Converts amounts of one currency to the home currency.
 #[derive(Clone, Copy, Debug)]
 pub struct Converter {
+    /// The foreign currency.
     pub from: Currency,
+    /// The home currency.
     pub home: Currency,
+    /// The exchange rate.
     pub rate: Number,
 }
 
@@ -225,7 +232,7 @@ impl Converter {
         let rate = if from == home {
             Number::ONE
         } else {
-            let missing = || holdfast_tables::Fault::Refused(missing_rate(from, home, date));
+            let missing = || holdfast_tables::ApplyError::Rejected(missing_rate(from, home, date));
             rate_on(reader, from, date)?.ok_or_else(missing)?.rate
         };
         Ok(Converter { from, home, rate })

@@ -1,5 +1,9 @@
+//! The journal as a table service, and its queries.
+
 use crate::{Class, Command, Description, JournalError};
-use holdfast_tables::{Change, Fault, Migration, Reader, Row, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Row, Schema, SqlError, TableService, params,
+};
 use std::collections::BTreeMap;
 
 /// Nanoseconds per day.
@@ -8,12 +12,12 @@ pub const DAY: u64 = 86_400_000_000_000;
 /// The tables of names and descriptions.
 pub struct Journal;
 
-impl Service for Journal {
+impl TableService for Journal {
     type Command = Command;
     /// The last closed day. Returned by a close, and for a previously described transaction whose date is in a closed
     /// period.
     type Outcome = Option<u32>;
-    type Refusal = JournalError;
+    type Rejection = JournalError;
 
     const SINCE: u32 = 4;
     const SCHEMA: Schema = Schema {
@@ -29,7 +33,7 @@ impl Service for Journal {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Option<u32>, Fault<JournalError>> {
+    ) -> Result<Option<u32>, ApplyError<JournalError>> {
         match command {
             Command::Name { id, name, class } => {
                 name_account(change, id, &name, class).map(|()| None)
@@ -96,10 +100,10 @@ fn name_account(
     id: u128,
     name: &str,
     class: Option<Class>,
-) -> Result<(), Fault<JournalError>> {
+) -> Result<(), ApplyError<JournalError>> {
     change.concerns(format!("account {name}"));
     let number = class.map(|class| class as u8);
-    match naming(**change, id, name, class)?.map_err(Fault::Refused)? {
+    match naming(**change, id, name, class)?.map_err(ApplyError::Rejected)? {
         Naming::Nothing => {}
         Naming::Type => {
             let sql = "UPDATE ledger_accounts SET class = ?2 WHERE id = ?1";
@@ -116,7 +120,7 @@ fn name_account(
 fn describe(
     change: &mut Change<'_>,
     new: &Description,
-) -> Result<Option<u32>, Fault<JournalError>> {
+) -> Result<Option<u32>, ApplyError<JournalError>> {
     change.concerns(format!("transaction {}", new.name));
     let closed = match new.day {
         Some(day) if !new.ends_period => closed_until(**change)?.filter(|closed| day <= *closed),
@@ -139,12 +143,12 @@ fn describe(
             () if new.day.is_some_and(|new| new != day) => "date",
             () => return Ok(closed),
         };
-        return Err(Fault::Refused(JournalError::OtherTransaction(
+        return Err(ApplyError::Rejected(JournalError::OtherTransaction(
             different.into(),
         )));
     }
     if let Some(day) = closed {
-        return Err(Fault::Refused(JournalError::Closed(day)));
+        return Err(ApplyError::Rejected(JournalError::Closed(day)));
     }
     change.execute(
         "INSERT INTO ledger_transactions (id, name, day, description, notes, ends_period, described_at)
@@ -162,10 +166,10 @@ fn describe(
     Ok(None)
 }
 
-fn close(change: &mut Change<'_>, day: u32) -> Result<Option<u32>, Fault<JournalError>> {
+fn close(change: &mut Change<'_>, day: u32) -> Result<Option<u32>, ApplyError<JournalError>> {
     change.concerns("periods");
     if u64::from(day) >= change.time().as_nanos() / DAY {
-        return Err(Fault::Refused(JournalError::NotOver));
+        return Err(ApplyError::Rejected(JournalError::NotOver));
     }
     change.execute(
         "INSERT INTO ledger_closed (id, day) VALUES (1, ?1)
@@ -178,7 +182,9 @@ fn close(change: &mut Change<'_>, day: u32) -> Result<Option<u32>, Fault<Journal
 /// The name of an account, and its type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Named {
+    /// The name.
     pub name: String,
+    /// The type, such as asset or income.
     pub class: Option<Class>,
 }
 

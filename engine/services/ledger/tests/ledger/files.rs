@@ -2,7 +2,7 @@
 
 use holdfast_host::{Disk, UnixTime, tokio_host};
 use holdfast_ledger::{Account, Transfer};
-use holdfast_ledger_service::{Books, BooksOptions, Change};
+use holdfast_ledger_books::{Books, BooksOptions, Change};
 use holdfast_replica::{DiskCommand, SegmentMachine};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 

@@ -3,7 +3,7 @@
 use crate::files::{ACCOUNTS, transfer};
 use holdfast_host::{Disk, UnixTime, read_file, tokio_host, write_durably};
 use holdfast_ledger::{Account, BalanceLimits, Event, Found, History, MAX_TIMESTAMP, Transfer};
-use holdfast_ledger_service::{Books, BooksOptions, Change};
+use holdfast_ledger_books::{Books, BooksOptions, Change};
 use holdfast_replica::{DiskCommand, DiskMachine, PinnedPart, SegmentMachine};
 use std::{error::Error, path::Path};
 

@@ -1,7 +1,8 @@
 //! Validation of account numbers and bank identifiers.
 
 use crate::countries::is_country;
-use holdfast_money::{InvalidValue, mod_97, text::is_invisible};
+use holdfast_money::{InvalidValue, mod_97};
+use holdfast_text::is_invisible;
 
 /// Per-country patterns for the characters after an IBAN's check digits: digit (`n`), letter (`a`) or either (`c`). The
 /// last symbol repeats.

@@ -1,9 +1,7 @@
 //! Country codes and SEPA membership.
 
-use holdfast_money::{
-    InvalidValue,
-    text::{Vocabulary, key},
-};
+use holdfast_money::InvalidValue;
+use holdfast_text::{Vocabulary, key};
 use std::sync::LazyLock;
 
 /// ISO 3166 codes, plus XK for Kosovo.

@@ -12,10 +12,10 @@ use holdfast_cli::{
 };
 use holdfast_client::{Call, ClientError, Effect};
 use holdfast_host::Host;
-use holdfast_payouts::{
-    api::{FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, RESPONSE_PATH, Take},
-    types::{Answer, FileState, Format},
+use holdfast_payouts::api::{
+    FILES_PATH, FileName, GetFile, IMPORT_PATH, ImportReply, RESPONSE_PATH, Take,
 };
+use holdfast_payouts_state::types::{FileState, Format, ImportedResponse};
 use http::Method;
 use std::{
     io::{self, Write},
@@ -141,7 +141,7 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
             .chars()
             .take(140)
             .collect();
-        match upload::<Answer>(
+        match upload::<ImportedResponse>(
             host,
             connection,
             file,
@@ -150,7 +150,7 @@ async fn read(files: &[PathBuf], host: &Host, connection: &Connection) -> Result
         )
         .await
         {
-            Err(Failure::Client(error @ ClientError::Refused(_))) if files.len() > 1 => {
+            Err(Failure::Client(error @ ClientError::Rejected(_))) if files.len() > 1 => {
                 eprintln!("{}: {error}", file.display());
                 unused += 1;
             }

@@ -163,7 +163,7 @@ pub enum Verdict {
     /// The payment is cancelled or will be returned.
     Accepted,
     /// The recall was rejected, so the payment remains in effect.
-    Refused,
+    Rejected,
     /// No decision has been made yet.
     #[default]
     Pending,

@@ -203,7 +203,7 @@ layouts! {
         reserved_2 65 79,
         trace_number 80 94
     }
-    REFUSED_CHANGE "refused change addenda" {
+    REJECTED_CHANGE "refused change addenda" {
         addenda_type_code 2 3,
         code 4 6,
         original_entry_trace_number 7 21,
@@ -308,7 +308,7 @@ fn addenda(text: &[u8]) -> &'static Layout {
         [b'1', b'6', ..] => &ADDENDA_16,
         [b'1', b'7', ..] => &ADDENDA_17,
         [b'1', b'8', ..] => &ADDENDA_18,
-        [b'9', b'8', b'C', b'6', b'1'..=b'9', ..] => &REFUSED_CHANGE,
+        [b'9', b'8', b'C', b'6', b'1'..=b'9', ..] => &REJECTED_CHANGE,
         [b'9', b'8', ..] => &CHANGE,
         [b'9', b'9', b'R', b'6', b'1'..=b'9', ..] | [b'9', b'9', b'R', b'7', b'0', ..] => {
             &DISHONORED

@@ -16,7 +16,7 @@ pub(crate) fn split(text: &str) -> impl Iterator<Item = (usize, &str)> {
         .filter(|(_, record)| !record.trim().is_empty())
 }
 
-/// Returns true for characters stripped from the edges of a file: byte order mark, Ctrl-Z and NUL padding.
+/// Returns true for characters between concatenated files: byte order mark, Ctrl-Z and NUL padding.
 fn is_mark(character: char) -> bool {
     matches!(character, '\u{feff}' | '\u{1a}' | '\0')
 }

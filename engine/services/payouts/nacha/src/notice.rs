@@ -61,7 +61,7 @@ pub enum NoticeKind {
         correction: Correction,
     },
     /// The originating bank rejects a notification of change.
-    RefusedChange {
+    RejectedChange {
         /// The reason, C61 to C69.
         code: String,
     },
@@ -150,7 +150,7 @@ fn kind(addenda: &Record, detail: &Record) -> NoticeKind {
     } else if addenda.is(&layout::CONTESTED) {
         NoticeKind::Contested { code }
     } else {
-        NoticeKind::RefusedChange { code }
+        NoticeKind::RejectedChange { code }
     }
 }
 

@@ -7,11 +7,10 @@ use crate::{
     lines,
     record::{Record, is_digits},
 };
-use holdfast_money::text;
+use holdfast_text::{Charset, decode_lossy};
 
 /// A rejected entry, or the header of a rejected batch or file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Rejection {
     /// The bank's reason code, such as REJ06030. Each bank defines its own.
     pub code: String,
@@ -24,7 +23,7 @@ pub struct Rejection {
 /// The file need not be valid: a bank rejects an entry because it is invalid, and may keep the totals of the original
 /// file. The caller must therefore compare each entry with the payment that it names.
 pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
-    let text = text::decode(bytes);
+    let text = decode_lossy(bytes, Charset::Detect).text;
     let mut found = Vec::new();
     let mut file_code = None;
     let mut batch_code = None;

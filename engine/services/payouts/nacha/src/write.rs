@@ -78,7 +78,6 @@ pub struct Credit {
 
 /// The company's own account, which a balanced file debits with the total of each batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Offset {
     /// The account number at [`Order::destination`].
     pub account: String,

@@ -4,25 +4,31 @@ use super::{
     AtRow, CountReply, PAGE, TREASURY, books, candidates, control::until_booked, outside, posting,
     proposer, read_back, reading, show,
 };
-use crate::{
-    Payouts,
-    command::{Applied, Order, conflict},
-    formats::statement::to_line,
-    proposer::read,
-    rails::MAX_RECORDS,
-    store::{self, Book, FileRow, OpenLine, column},
-    types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
-    view, worker,
-};
+use crate::{proposer::read, worker};
 use holdfast_api::{
     Consistency, Problem, ProblemKind, RequestContext, TypedResponse, operations,
     page::{ListRequest, Page},
     show::columns,
     table::Reply,
 };
-use holdfast_bank::{Filter, State, Target};
+use holdfast_bank_state::{
+    command::Target,
+    line::{Filter, State},
+};
 use holdfast_money::Currency;
-use holdfast_tables::{Reader, Row, Service, SqlError};
+use holdfast_payouts_state::{
+    apply::Payouts,
+    command::Order,
+    formats::statement::to_line,
+    rails::MAX_RECORDS,
+    store::{self, Book, FileRow, OpenLine, column, line_state},
+    types::{self, Account, Amount, BankLine, File, FileVerdict, Finding, Reconciliation, time},
+    view,
+};
+use holdfast_tables::{
+    Reader, Row, SqlError, TableService,
+    rejection::{Applied, conflict},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -123,7 +129,7 @@ async fn file(
 async fn responses(
     context: RequestContext<'_>,
     request: ListRequest,
-) -> Result<TypedResponse<Page<types::Answer>>, Problem> {
+) -> Result<TypedResponse<Page<types::ImportedResponse>>, Problem> {
     let sql =
         "SELECT place, body FROM payouts_answers WHERE place < ?1 ORDER BY place DESC LIMIT ?2";
     rows(&context, &request, (sql, i64::MAX, PAGE), |row| {
@@ -151,14 +157,17 @@ async fn findings(
 }
 
 /// Converts a line of the bank book.
-fn open_line(tables: Reader<'_>, row: &holdfast_bank::Row) -> Result<OpenLine, SqlError> {
+fn open_line(
+    tables: Reader<'_>,
+    row: &holdfast_bank_state::line::Row,
+) -> Result<OpenLine, SqlError> {
     let account = row.account(tables)?;
     // The other service's reason would be about invoices.
     let review = row.review.clone().filter(|_| row.state != State::Unmatched);
     Ok(OpenLine {
         line: to_line(&row.offer(), &account.id, account.currency),
         account: account.id,
-        why: review.map_or_else(|| "it names no payout".to_owned(), |review| review.reason),
+        reason: review.map_or_else(|| "it names no payout".to_owned(), |review| review.reason),
     })
 }
 
@@ -169,13 +178,23 @@ async fn unmatched(
     let read = |tables: Reader<'_>, from: Option<AtRow>, limit: usize| {
         let after = from.map_or(0, |from| from.0);
         let sql = "SELECT place, body FROM payouts_lines INDEXED BY payouts_lines_open
-                   WHERE state < 2 AND state IN (0, 1) AND place > ?1 ORDER BY place LIMIT ?2";
+                   WHERE state < 2 AND state IN (?3, ?4) AND place > ?1 ORDER BY place LIMIT ?2";
         let old = |row: &Row<'_>| Ok((row.get(0)?, column(row, 1)?));
-        let mut lines = tables.all(sql, [after, limit as i64], old)?;
+        let mut lines = tables.all(
+            sql,
+            [
+                after,
+                limit as i64,
+                line_state::SUSPECT,
+                line_state::FOREIGN,
+            ],
+            old,
+        )?;
 
         let after = after.saturating_sub(BANK_CURSORS);
-        for row in holdfast_bank::lines(tables, OWN_LINES, after, limit - lines.len())? {
-            lines.push((BANK_CURSORS + row.place, open_line(tables, &row)?));
+        for row in holdfast_bank_state::line::lines(tables, OWN_LINES, after, limit - lines.len())?
+        {
+            lines.push((BANK_CURSORS + row.row_id, open_line(tables, &row)?));
         }
         Ok(lines)
     };
@@ -198,7 +217,7 @@ async fn change_file(
         .propose_with_bytes(order, Vec::new())
         .await?;
     let file = read_back(context.backend, move |tables| {
-        Ok(store::file(tables, done.place)?.view())
+        Ok(store::file(tables, done.row_id)?.view())
     })
     .await?;
     Ok(TypedResponse::from(file).replayed(is_replayed))
@@ -219,10 +238,10 @@ async fn take(
 
     let file = read_back(context.backend, move |tables| {
         if done.count > 0 {
-            return Ok(store::file(tables, done.place)?.view());
+            return Ok(store::file(tables, done.row_id)?.view());
         }
         Err(conflict(
-            match store::on_hold_in_file(tables, done.place)? {
+            match store::on_hold_in_file(tables, done.row_id)? {
                 Some(attempt) => view::describe_hold(tables, &attempt)?,
                 None => "the file was on hold at the time of this request: send a new request"
                     .to_owned(),
@@ -260,7 +279,7 @@ async fn assign(
 ) -> Result<TypedResponse<()>, Problem> {
     let id = line.to_ascii_uppercase();
     let find = move |tables: Reader<'_>| -> Applied<(Option<Currency>, bool)> {
-        if let Some(row) = holdfast_bank::find(tables, &id)?
+        if let Some(row) = holdfast_bank_state::line::find(tables, &id)?
             && let account = row.account(tables)?
             && account.owner == Payouts::SCHEMA.name
         {
@@ -297,7 +316,7 @@ async fn assign(
                 return Err(Problem::bad_request(detail));
             }
         };
-        let operation = holdfast_bank::Operation::Assign { line, target };
+        let operation = holdfast_bank_state::command::Operation::Assign { line, target };
         proposer.importer().propose(operation).await?.1
     } else {
         let order = Order::Assign {
@@ -326,7 +345,7 @@ async fn dismiss(
         .await?;
     Ok(CountReply {
         done: done.count,
-        refused: 0,
+        rejected: 0,
     }
     .into())
 }
@@ -396,7 +415,7 @@ operations! {
     Take: FileName => File, at "/v1/payouts/files/{file}/take", by take,
         posting::<Self>("payoutsTake", TREASURY, "Claim a payment file to upload to the bank manually; only the first request succeeds", FILE);
 
-    Answers: ListRequest => Page<types::Answer>, at "/v1/payouts/answers", by responses,
+    Responses: ListRequest => Page<types::ImportedResponse>, at "/v1/payouts/answers", by responses,
         reading::<Self>("payoutsAnswers", "List imported bank response files", "A page of files, newest first.").verb("answers", &[]),
         show: |page| page.items.iter().map(|response| format!("{}  {}", response.read, response.text())).collect();
 

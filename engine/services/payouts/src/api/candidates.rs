@@ -1,14 +1,14 @@
 //! Finds candidate payouts and files for an unmatched statement line.
 
-use crate::{
+use holdfast_payouts_state::{
     fact::Line,
     interlock::DAY,
     rails,
     store::{self, FileRow, Mark, OpenLine},
     types::{Amount, BankLine, Candidate},
 };
-use holdfast_money::text::words;
 use holdfast_tables::{Reader, SqlError, params};
+use holdfast_text::words;
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// Limits: attempts compared by amount per status and rail, attempts then loaded, and candidates returned.
@@ -51,7 +51,7 @@ pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLi
     let view = |OpenLine {
                     account,
                     line,
-                    why: reason,
+                    reason,
                 }: OpenLine| {
         let mut scored = of_attempts(tables, &line, open.get(&account).map_or(&[], Vec::as_slice))?;
         scored.extend(
@@ -84,7 +84,7 @@ pub(super) fn add(tables: Reader<'_>, lines: Vec<OpenLine>) -> Result<Vec<BankLi
             name: line.name,
             is_notification: line.is_notification,
             account,
-            why: reason,
+            reason,
         })
     };
     lines.into_iter().map(view).collect()

@@ -1,21 +1,18 @@
 //! Service-wide operations.
 
 use super::{TREASURY, WRITES, books, outside, posting, proposer, read_back, reading, show};
-use crate::{
-    command::{Order, not_found},
-    health,
-    interlock::ControlState,
-    interlock::now,
-    proposer::read,
-    rails, store,
-    store::FileRow,
-    types::{File, FileState},
-    worker,
-};
+use crate::{health, proposer::read, worker};
 use holdfast_api::{
     Backend, Consistency, Problem, RequestContext, TypedResponse, operations, table::Reply,
 };
-use holdfast_tables::{Reader, SqlError};
+use holdfast_payouts_state::{
+    command::Order,
+    interlock::{ControlState, now},
+    rails,
+    store::{self, FileRow},
+    types::{File, FileState},
+};
+use holdfast_tables::{Reader, SqlError, rejection::not_found};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -38,7 +35,8 @@ pub struct CountReply {
     /// The number of items changed.
     pub done: u32,
     /// The number of items rejected because it was too late or not allowed.
-    pub refused: u32,
+    #[serde(rename = "refused")]
+    pub rejected: u32,
 }
 
 /// A request to create payment files ahead of schedule.
@@ -68,7 +66,8 @@ pub struct SendReply {
 #[schemars(rename = "PayoutCheck")]
 pub struct CheckReply {
     /// The oldest problem of each kind, with its remedy.
-    pub troubles: Vec<String>,
+    #[serde(rename = "troubles")]
+    pub warnings: Vec<String>,
 }
 
 /// Waits until the tables satisfy `is_so`. A timeout is not an error.
@@ -126,16 +125,9 @@ async fn send(
     let mut reply = SendReply::default();
     for terms in rails.values() {
         loop {
-            let done = worker::cut(
-                &proposer,
-                books,
-                terms,
-                i64::MAX,
-                outside(context.parts).mutant,
-            )
-            .await?;
+            let done = worker::cut(&proposer, books, terms, i64::MAX).await?;
             (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
-            if (done.count, done.left, done.place) == (0, 0, 0) {
+            if (done.count, done.left, done.row_id) == (0, 0, 0) {
                 break;
             }
         }
@@ -170,14 +162,14 @@ async fn check(
     _: NoMembers,
 ) -> Result<TypedResponse<CheckReply>, Problem> {
     let now = now(&context.backend.host);
-    let worker_failures = outside(context.parts).troubles.all();
+    let worker_failures = outside(context.parts).failures.all();
     let backlog = context
         .backend
         .read_tables(Consistency::Linearizable, move |tables| {
             health::read(tables, now, worker_failures)
         });
     Ok(CheckReply {
-        troubles: backlog.await?.troubles,
+        warnings: backlog.await?.warnings,
     }
     .into())
 }

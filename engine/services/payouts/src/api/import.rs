@@ -4,22 +4,28 @@
 use super::payouts::{SpecError, checked, currencies};
 use crate::{
     Books,
-    apply::BATCH_SIZE,
-    check::{self, Candidate},
-    command::{Applied, Order, PayoutSpec, separated},
-    formats, ids,
-    interlock::now,
-    plan::{Plan, Planner},
     proposer::{Proposer, read},
-    rails::Timetable,
-    store::{self, Ordered, json},
-    types::{Amount, Payee, Speed, time},
 };
 use bytes::Bytes;
 use holdfast_api::{Consistency, Problem, ProblemKind as P};
 use holdfast_banking::list::{self, Row};
-use holdfast_money::{Currency, Date, text::words};
-use holdfast_tables::{Reader, SqlError};
+use holdfast_money::{Currency, Date};
+use holdfast_payouts_state::{
+    apply::BATCH_SIZE,
+    check::{self, Candidate},
+    command::{Order, PayoutSpec},
+    formats, ids,
+    interlock::now,
+    plan::{Plan, Planner},
+    rails::Timetable,
+    store::{self, Ordered, json},
+    types::{Amount, Payee, Speed, time},
+};
+use holdfast_tables::{
+    Reader, SqlError,
+    rejection::{Applied, separated},
+};
+use holdfast_text::words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -421,7 +427,7 @@ pub(super) async fn import(
         let some = specs.by_ref().take(BATCH_SIZE).collect();
         let done = proposer
             .propose(Order::Create {
-                wishes: some,
+                specs: some,
                 list: Some((reply.list.clone(), specs.len())),
             })
             .await;

@@ -9,10 +9,9 @@ mod records;
 mod show;
 mod transfer;
 
-pub use crate::compat::api_aliases::*;
 pub use bank::{
-    Answers, Assign, AssignRequest, Dismiss, DismissRequest, FileName, Files, Findings, GetFile,
-    Reconcile, ResolveFile, ResolveFileRequest, Take, Unmatched,
+    Assign, AssignRequest, Dismiss, DismissRequest, FileName, Files, Findings, GetFile, Reconcile,
+    ResolveFile, ResolveFileRequest, Responses, Take, Unmatched,
 };
 pub(crate) use control::until_booked;
 pub use control::{
@@ -26,52 +25,35 @@ pub use payouts::{
 };
 pub use records::{
     Accounts, DeleteAccount, DeleteRail, DeleteRecipient, DeleteRule, DeleteWebhook, ForgetNotice,
-    GetRail, GetRailRecord, GetRecipient, Named, Notices, RailRecords, Rails, Recipients, Rules,
-    SetAccount, SetRail, SetRailRecord, SetRecipient, SetRule, SetWebhook, Webhooks,
+    GetRail, GetRecipient, Named, Notices, Rails, Recipients, Rules, SetAccount, SetRail,
+    SetRecipient, SetRule, SetWebhook, Webhooks,
 };
 pub use transfer::{FILES_PATH, IMPORT_PATH, RESPONSE_PATH};
 
-use crate::{
-    Books, CheckMutant, Outside, Payouts, command::Applied, guarantee_mutant::WithBug,
-    mutant::Unchecked, proposer::Proposer, upgrade::Upgrade,
-};
+use crate::{Books, Outside, proposer::Proposer};
 use holdfast_api::{
     Backend, Consistency, Parts, Problem, ProblemKind as P, RequestContext, Scope, Typed,
     backend::{COMMAND, READ},
     page::Position,
-    table::{Operation, Path, Reply, Service, joined},
+    table::{Operation, Path, Reply, Routes, joined},
     typed_paths,
 };
-use holdfast_planted::planted;
-use holdfast_tables::Reader;
+use holdfast_payouts_state::{apply::Payouts, upgrade::Upgrade};
+use holdfast_tables::{Reader, rejection::Applied};
 use http::Method;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "payouts",
     about: "Payouts over ACH, SEPA and wire, with ledger reservations and bank reconciliation. Amounts are strings in major \
      currency units, such as \"12.50\".",
     paths: &joined::<{ TYPED.len() + transfer::PATHS.len() }>(transfer::PATHS, TYPED),
-    tables: Some(|services, planted| {
-        let payouts = Payouts {
-            mutant: planted.get(),
-        };
-        let services = services.with(Upgrade);
-        if planted!(planted.get(), CheckMutant::Disabled) {
-            return services.with(Unchecked(payouts));
-        }
-        if holdfast_planted::ENABLED
-            && let Some(bug) = planted.get()
-        {
-            return services.with(WithBug(payouts, bug));
-        }
-        services.with(payouts)
-    }),
+    tables: Some(|services| services.with(Upgrade).with(Payouts)),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 // The first matching path wins, so paths that begin with a payout id come last.
@@ -88,7 +70,7 @@ const TYPED: &[Path] = typed_paths!("payouts":
     GetFile;
     Take;
     ResolveFile;
-    Answers;
+    Responses;
     Unmatched;
     Assign;
     Findings;
@@ -96,8 +78,8 @@ const TYPED: &[Path] = typed_paths!("payouts":
     Reconcile;
     Accounts;
     SetAccount, DeleteAccount;
-    RailRecords;
-    GetRailRecord, SetRailRecord, DeleteRail;
+    Rails;
+    GetRail, SetRail, DeleteRail;
     Recipients;
     GetRecipient, SetRecipient, DeleteRecipient;
     Rules;
@@ -180,7 +162,7 @@ async fn read_back<T: Send + 'static>(
 ) -> Result<T, Problem> {
     let found = backend
         .read_tables(Consistency::Stale, |tables| {
-            crate::command::separated(read(tables))
+            holdfast_tables::rejection::separated(read(tables))
         })
         .await;
     Ok(found.map_err(|problem| Problem::new(P::OutcomeUnknown, problem.detail))??)

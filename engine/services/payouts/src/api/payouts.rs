@@ -6,18 +6,7 @@ use super::{
 };
 use crate::{
     Books,
-    command::{Applied, OVERRULES_SINCE, Order, PayoutSpec, Targets, invalid},
-    ids::SPAN,
-    interlock::DAY,
-    interlock::now,
     proposer::{Proposer, read},
-    rails::MAX_RECORDS,
-    store::{self, Attempt, Book, select_attempts},
-    types::{
-        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, ValidationError, check_id,
-        normalize_field, normalize_text, word,
-    },
-    view,
 };
 use holdfast_api::{
     Consistency, Problem, RequestContext, TypedResponse, list_request, operations,
@@ -25,7 +14,23 @@ use holdfast_api::{
     table::Reply,
 };
 use holdfast_money::{Currency, text::latin};
-use holdfast_tables::{Reader, SqlError, params};
+use holdfast_payouts_state::{
+    command::{Order, PayoutSpec, Targets},
+    ids::SPAN,
+    interlock::{DAY, now},
+    rails::MAX_RECORDS,
+    select_attempts,
+    store::{self, Attempt, Book, Mark},
+    types::{
+        Account, CreateRequest, Event, Outcome, Payee, Payout, Status, ValidationError, check_id,
+        normalize_field, normalize_text, word,
+    },
+    view,
+};
+use holdfast_tables::{
+    Reader, SqlError, params,
+    rejection::{Applied, invalid},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -207,7 +212,7 @@ pub(super) fn checked(
     normalize_field("reference", &mut spec.reference, normalize_text)?;
     spec.reference.take_if(|text| text.is_empty());
     spec.id.as_deref().map(check_id).transpose()?;
-    crate::plan::check_reference(&spec.payee, spec.reference.as_deref())
+    holdfast_payouts_state::plan::check_reference(&spec.payee, spec.reference.as_deref())
         .map_err(ValidationError::Inconsistent)?;
 
     if spec.amount == 0 {
@@ -308,7 +313,7 @@ async fn create(
     let (done, is_replayed) = proposer
         .propose_with_bytes(
             Order::Create {
-                wishes: vec![spec],
+                specs: vec![spec],
                 list: None,
             },
             Vec::new(),
@@ -318,7 +323,8 @@ async fn create(
     let began = backend.host.now();
     loop {
         changed.mark_unchanged();
-        let payout = read_back(backend, move |tables| Ok(view::whole(tables, done.place)?)).await?;
+        let payout =
+            read_back(backend, move |tables| Ok(view::whole(tables, done.row_id)?)).await?;
         if !may_lack_funds
             || payout.status != Status::Created
             || backend.host.now().since(began) >= RESERVING
@@ -342,7 +348,7 @@ async fn change(
         .propose_with_bytes(order, Vec::new())
         .await?;
     let payout = read_back(context.backend, move |tables| {
-        Ok(view::whole(tables, done.place)?)
+        Ok(view::whole(tables, done.row_id)?)
     })
     .await?;
     Ok(TypedResponse::from(payout).replayed(is_replayed))
@@ -367,13 +373,13 @@ async fn change_list(
                 after,
             }))
             .await?;
-        if done.place == 0 {
+        if done.row_id == 0 {
             return Ok(reply.into());
         }
-        (reply.done, reply.refused, after) = (
+        (reply.done, reply.rejected, after) = (
             reply.done + done.count,
-            reply.refused + done.left,
-            done.place,
+            reply.rejected + done.left,
+            done.row_id,
         );
     }
 }
@@ -419,7 +425,7 @@ fn page(
         )?,
     };
     let sql = select_attempts!(
-        "WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1 AND a.status = coalesce(?2, a.status) \
+        "WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & ?5 AND a.status = coalesce(?2, a.status) \
          AND (?3 IS NULL OR (instr(lower(o.body), ?3) OR instr(o.body, ?4)) AND EXISTS (SELECT 1 FROM json_tree(o.body) \
          WHERE key IN ('id', 'name', 'iban', 'account_number', 'recipient', 'reference') AND (instr(lower(atom), ?3) OR instr(atom, ?4))))"
     );
@@ -433,7 +439,7 @@ fn page(
         }
         let found = tables.first(
             sql,
-            params![row_id, status, lowered, search],
+            params![row_id, status, lowered, search, Mark::Counts as i64],
             Attempt::from_row,
         )?;
         payouts.extend(
@@ -514,8 +520,6 @@ async fn resolve(
 ) -> Result<TypedResponse<Payout>, Problem> {
     let note = normalize_text(&note.unwrap_or_else(|| word(&outcome)))
         .map_err(|reason| Problem::bad_request(format!("`note`: {reason}")))?;
-    let required = context.backend.tables.require(OVERRULES_SINCE).await;
-    required.map_err(|error| context.backend.not_applied(error))?;
     change(
         context,
         Order::Resolve {

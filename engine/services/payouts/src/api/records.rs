@@ -1,17 +1,7 @@
 //! Sets, reads, lists and deletes records.
 
 use super::{PAGE, READ_ERRORS, READS, TREASURY, WRITE_ERRORS, WRITES, books, proposer, read_back};
-use crate::{
-    command::{Applied, Order, invalid, not_found},
-    interlock::now,
-    proposer::read,
-    rails::{MAX_RECORDS, Timetable},
-    store,
-    types::{
-        Account, Notice, Rail, RailOptions, RailRecord, Recipient, Record, Rule, Scheme, Webhook,
-        check_id,
-    },
-};
+use crate::proposer::read;
 use holdfast_api::{
     Consistency, Problem, RequestContext, Scope, Typed, TypedResponse, operations,
     page::{ListRequest, Page, Position},
@@ -20,7 +10,19 @@ use holdfast_api::{
     typed::members,
 };
 use holdfast_money::Currency;
-use holdfast_tables::Reader;
+use holdfast_payouts_state::{
+    command::Order,
+    interlock::now,
+    rails::{MAX_RECORDS, Timetable},
+    store,
+    types::{
+        Account, Notice, Rail, RailRecord, Recipient, Record, Rule, Scheme, Webhook, check_id,
+    },
+};
+use holdfast_tables::{
+    Reader,
+    rejection::{Applied, invalid, not_found},
+};
 use http::Method;
 use rand_chacha::rand_core::Rng;
 use schemars::JsonSchema;
@@ -29,9 +31,6 @@ use serde::{Deserialize, Serialize};
 /// Countries whose IBANs are normally denominated in euros.
 const EURO_AREA: &str =
     "AD AT BE BG CY DE EE ES FI FR GR HR IE IT LT LU LV MC MT NL PT SI SK SM VA";
-
-/// The data version that introduced [`RailOptions`].
-const OPTIONS_SINCE: u32 = 20;
 
 /// Identifies a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -133,7 +132,7 @@ async fn set_webhook(
         .rng("webhook secret")
         .fill_bytes(&mut random);
     let defaults = Webhook {
-        secret: Some(holdfast_http::webhook::secret(random)),
+        secret: Some(holdfast_secrets::webhook::secret(random)),
         ..Webhook::default()
     };
     put(&context, webhook, defaults, Timetable::default()).await
@@ -184,11 +183,6 @@ async fn set_rail(
     context: RequestContext<'_>,
     rail: RailRecord,
 ) -> Result<TypedResponse<RailRecord>, Problem> {
-    if rail.options != RailOptions::default() {
-        let required = context.backend.tables.require(OPTIONS_SINCE).await;
-        required.map_err(|error| context.backend.not_applied(error))?;
-    }
-
     let change = rail.base.clone();
     let before = read(context.backend, Consistency::Linearizable, move |tables| {
         rail_before(tables, &change)
@@ -204,14 +198,6 @@ async fn set_rail(
         &Default::default(),
     );
     put(&context, rail, before.into(), timetable).await
-}
-
-async fn set_base_rail(
-    context: RequestContext<'_>,
-    rail: Rail,
-) -> Result<TypedResponse<Rail>, Problem> {
-    let reply = set_rail(context, rail.into()).await?.into_reply();
-    Ok(TypedResponse::from(reply.base))
 }
 
 async fn get<R: Record>(
@@ -310,28 +296,19 @@ operations! {
         header: "ID\tCURRENCY\tNAME\tIBAN\tROUTING\tACCOUNT",
         show: |page| columns(&page.items, &["id", "currency", "name", "iban", "routing", "account_number"]);
 
-    SetRailRecord: RailRecord => RailRecord, at "/v1/payouts/rails/{id}", by set_rail,
+    SetRail: RailRecord => RailRecord, at "/v1/payouts/rails/{id}", by set_rail,
         setting::<Self>("payoutsSetRail", TREASURY, "set-rail", "Create or update a rail: a payment scheme on a bank account, with the bank's terms");
 
-    GetRailRecord: Named => RailRecord, at "/v1/payouts/rails/{id}", by get,
+    GetRail: Named => RailRecord, at "/v1/payouts/rails/{id}", by get,
         read_operation::<Self>("payoutsRail", "Show a rail").verb("rail", &[]);
 
     DeleteRail: Named => (), at "/v1/payouts/rails/{id}", by delete::<Rail>,
         deleting::<Self>("payoutsDeleteRail", TREASURY, "Delete a rail that was never used").verb("delete-rail", &[]), show: deleted;
 
-    RailRecords: ListRequest => Page<RailRecord>, at "/v1/payouts/rails", by list,
+    Rails: ListRequest => Page<RailRecord>, at "/v1/payouts/rails", by list,
         listing::<Self>("payoutsRails", "List rails").verb("rails", &[]),
         header: "ID\tSCHEME\tACCOUNT\tENABLED\tCUT-OFFS\tZONE",
         show: |page| columns(&page.items, &["id", "scheme", "account", "enabled", "cut_offs", "zone"]);
-
-    /// [`SetRailRecord`] without the fields of data version 20.
-    SetRail: Rail => Rail, at SetRailRecord::PATH, by set_base_rail, SetRailRecord::OPERATION;
-
-    /// [`GetRailRecord`] without the fields of data version 20.
-    GetRail: Named => Rail, at GetRailRecord::PATH, by get, GetRailRecord::OPERATION;
-
-    /// [`RailRecords`] without the fields of data version 20.
-    Rails: ListRequest => Page<Rail>, at RailRecords::PATH, by list, RailRecords::OPERATION;
 
     SetRecipient: Recipient => Recipient, at "/v1/payouts/recipients/{id}", by set,
         setting::<Self>("payoutsSetRecipient", WRITES, "set-recipient", "Create or update a recipient");

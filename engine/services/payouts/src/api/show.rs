@@ -1,25 +1,23 @@
 //! Human-readable formatting of replies.
 
 use super::{CheckReply, CountReply, ImportReply, SendReply};
-use crate::types::{AttemptView, BankLine, File, FileState, Payout, Reconciliation, word};
-use crate::view::plain;
 use holdfast_api::{
     page::Page,
     show::{counted, lines},
+};
+use holdfast_payouts_state::{
+    types::{AttemptView, BankLine, File, FileState, Payout, Reconciliation, word},
+    view::plain,
 };
 use std::fmt::Write;
 
 /// Returns the failure message of the `check` command, if the reply reports problems.
 pub(super) fn check_failure(reply: &CheckReply) -> Option<String> {
-    (!reply.troubles.is_empty()).then(|| "payouts need operator attention".to_owned())
+    (!reply.warnings.is_empty()).then(|| "payouts need operator attention".to_owned())
 }
 
 /// Returns the failure message of a bulk command, if any payouts were rejected.
-pub(super) fn count_failure(
-    CountReply {
-        refused: rejected, ..
-    }: &CountReply,
-) -> Option<String> {
+pub(super) fn count_failure(CountReply { rejected, .. }: &CountReply) -> Option<String> {
     (*rejected > 0).then(|| {
         format!(
             "{rejected} rejected as too late or not allowed: `engine payouts list --list` shows them"
@@ -162,7 +160,7 @@ pub(super) fn count(reply: &CountReply, done: &str) -> String {
 }
 
 pub(super) fn warnings(reply: &CheckReply) -> String {
-    match &reply.troubles[..] {
+    match &reply.warnings[..] {
         [] => "nothing is stuck\n".to_owned(),
         all => all.iter().map(|warning| plain(warning) + "\n").collect(),
     }
@@ -182,7 +180,7 @@ pub(super) fn line(line: &BankLine) -> String {
         line.amount,
         line.currency,
         description.trim(),
-        line.why
+        line.reason
     );
     for candidate in &line.candidates {
         writeln!(

@@ -5,13 +5,7 @@ use super::{
     import::{self, Options},
     outside,
 };
-use crate::{
-    command::conflict,
-    formats,
-    proposer::{Proposer, read},
-    store,
-    types::{Answer, normalize_text},
-};
+use crate::proposer::{Proposer, read};
 use bytes::Bytes;
 use holdfast_api::{
     Consistency, Problem, ProblemKind as P, Query, ReplyBody, Scope,
@@ -21,6 +15,11 @@ use holdfast_api::{
         ParameterLocation, Path, Reply, RequestBody, Run,
     },
 };
+use holdfast_payouts_state::{
+    formats, store,
+    types::{ImportedResponse, normalize_text},
+};
+use holdfast_tables::rejection::conflict;
 use holdfast_tabular::help;
 use http::{HeaderValue, Method, Response, header};
 use serde::de::DeserializeOwned;
@@ -51,7 +50,7 @@ const fn upload(
             limit: BodyLimit::Stream("payouts.upload_bytes"),
             about,
         }),
-        refusals: WRITE_ERRORS,
+        errors: WRITE_ERRORS,
         id,
         summary,
         parameters,
@@ -111,7 +110,7 @@ const READ_RESPONSE: Operation = upload(
         Kind::Text,
         "The file name, used in messages.",
     )],
-    Reply::json::<Answer>("The result of the import."),
+    Reply::json::<ImportedResponse>("The result of the import."),
     |call| Box::pin(read_response(call)),
 );
 
@@ -129,7 +128,7 @@ const CONTENT: Operation = Operation {
         content: Content::Bytes,
         ..Reply::text("", "The file.")
     },
-    refusals: READ_ERRORS,
+    errors: READ_ERRORS,
     run: |call| Box::pin(content(call)),
 };
 
@@ -151,7 +150,7 @@ pub(super) const PATHS: &[Path] = &[
         label: "payouts",
         parameters: &[Parameter {
             name: "file",
-            place: ParameterLocation::Path,
+            location: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The file id.",
         }],

@@ -1,16 +1,16 @@
 //! Books entries in the ledger in order, in batches of thousands.
 
 use super::{Books, Movement, Phase, WorkerContext, WorkerError, rerun_if};
-use crate::{
-    command::Order,
-    ids::SPAN,
-    interlock::ControlState,
-    proposer::read,
-    store::{self, Book, Entry, Step},
-};
+use crate::proposer::read;
 use holdfast_api::{Consistency, Problem};
 use holdfast_host::BoxFuture;
 use holdfast_money::Date;
+use holdfast_payouts_state::{
+    command::Order,
+    ids::SPAN,
+    interlock::ControlState,
+    store::{self, Book, Entry, Step},
+};
 use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError};
 use std::collections::BTreeSet;
@@ -96,7 +96,7 @@ impl Booking<'_> {
             .propose(Order::Booked {
                 after,
                 through,
-                refused: rejected.collect(),
+                rejected: rejected.collect(),
             })
             .await?;
         Ok(true)

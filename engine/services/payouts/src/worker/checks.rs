@@ -1,57 +1,47 @@
-//! The parts of the [check](crate::check) that happen outside the tables: enabling it, and looking up reservations.
+//! The parts of the [check](holdfast_payouts_state::check) that happen outside the tables: enabling it, and looking up reservations.
 
 use super::{Books, ReservationState, WorkerContext};
-use crate::{
-    command::{Order, Reservations},
-    interlock::ControlState,
-    proposer::{Proposer, read},
-    store::{self, Attempt, Step, select_attempts},
-    upgrade::Upgrade,
-};
+use crate::proposer::{Proposer, read};
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::BoxFuture;
+use holdfast_payouts_state::{
+    command::{Order, Reservations},
+    interlock::ControlState,
+    select_attempts,
+    store::{self, Attempt, Step},
+    types::Status,
+    upgrade::Upgrade,
+};
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
-use holdfast_tables::CallError;
 use std::{collections::BTreeSet, time::Duration};
 
-/// The data version that introduced the checks.
-const SINCE: u32 = 17;
 /// The interval between attempts to enable the checks.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-const NOT_UPGRADED: &str = "payouts are sent without the final check until every member has been seen running this version: start or upgrade all members";
 
-/// Enables the checks once every member can apply them. Returns true if they are enabled.
-pub(crate) async fn enable_checks(backend: &Backend) -> Result<bool, Problem> {
+/// Enables the checks, unless they are enabled already.
+pub(crate) async fn enable_checks(backend: &Backend) -> Result<(), Problem> {
     let control = backend.read_tables(Consistency::Stale, ControlState::read);
-    if control.await?.has_checks {
-        return Ok(true);
+    if !control.await?.has_checks {
+        let proposer = Proposer::new(backend, None);
+        proposer.propose(Order::EnableChecks).await?;
     }
-
-    match backend.tables.require(SINCE).await {
-        Ok(()) => {}
-        Err(CallError::NotUpgraded) => return Ok(false),
-        Err(error) => return Err(backend.not_applied(error)),
-    }
-    let proposer = Proposer::new(backend, None);
-    proposer.propose(Order::EnableChecks).await?;
-    Ok(true)
+    Ok(())
 }
 
-/// Enables the rules of data version 30 once every member can apply them. Returns true if they are enabled.
-pub(crate) async fn upgrade(backend: &Backend) -> Result<bool, Problem> {
+/// Enables the rules of data version 30, unless they are enabled already.
+pub(crate) async fn upgrade(backend: &Backend) -> Result<(), Problem> {
     let control = backend.read_tables(Consistency::Stale, ControlState::read);
     if control.await?.is_upgraded {
-        return Ok(true);
+        return Ok(());
     }
 
     match backend.tables.propose::<Upgrade>(None, &()).await {
-        Ok(proposed) => Ok(proposed.outcome.map(|()| true)?),
-        Err(CallError::NotUpgraded) => Ok(false),
+        Ok(proposed) => Ok(proposed.outcome?),
         Err(error) => Err(backend.not_applied(error)),
     }
 }
 
-/// Enables the checks and the newer rules in a cluster that made payouts with an older version.
+/// Enables the checks and the newer rules at startup, for data of an older version.
 pub(super) async fn run(context: WorkerContext) {
     let backend = &context.backend;
     Schedule::on_leader("payouts-checks", RETRY_INTERVAL)
@@ -68,19 +58,12 @@ struct Enable<'a>(&'a Backend);
 impl Task for Enable<'_> {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
-            if !enable_checks(self.0).await? {
-                return Err(NOT_UPGRADED.into());
-            }
+            enable_checks(self.0).await?;
             // Later rules depend on the recorded data version, which a single node does not record by itself.
-            match self.0.tables.record_version().await {
-                Ok(()) | Err(CallError::NotUpgraded) => {}
-                Err(error) => return Err(self.0.not_applied(error).into()),
-            }
-            Ok(if upgrade(self.0).await? {
-                Next::OnWakeup
-            } else {
-                Next::Idle
-            })
+            let recorded = self.0.tables.record_version().await;
+            recorded.map_err(|error| self.0.not_applied(error))?;
+            upgrade(self.0).await?;
+            Ok(Next::OnWakeup)
         })
     }
 }
@@ -116,8 +99,8 @@ pub(crate) async fn unreserved_in_file(
 ) -> Result<BTreeSet<i64>, Problem> {
     let attempts = read(backend, Consistency::Linearizable, move |tables| {
         let row_id = store::find_file(tables, &file)?.row_id;
-        let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3");
-        Ok(tables.all(sql, [row_id], Attempt::from_row)?)
+        let sql = select_attempts!("WHERE a.file = ?1 AND a.status = ?2");
+        Ok(tables.all(sql, [row_id, Status::Batched as i64], Attempt::from_row)?)
     });
     Ok(reservations(books, &attempts.await?).await?.closed)
 }

@@ -1,20 +1,18 @@
 //! Batches due payouts into files, and writes the files.
 
 use super::{Books, WorkerContext, WorkerError, checks, rerun_if};
-use crate::{
-    Mutant,
+use crate::proposer::{Proposer, read};
+use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_host::BoxFuture;
+use holdfast_payouts_state::{
     apply::BATCH_SIZE,
     command::{Done, Order},
     formats::Draft,
-    interlock::ControlState,
-    interlock::now,
-    proposer::{Proposer, read},
+    interlock::{ControlState, now},
     rails::{self, Terms},
     store::{self, Waiting},
     types::{FileState, Status},
 };
-use holdfast_api::{Consistency, Problem, ProblemKind};
-use holdfast_host::BoxFuture;
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Task, TaskResult};
 use holdfast_tables::{Reader, SqlError, params};
@@ -48,10 +46,9 @@ pub(crate) async fn cut(
     books: &dyn Books,
     terms: &Terms,
     until: i64,
-    mutant: Option<Mutant>,
 ) -> Result<Done, Problem> {
     let now = now(&proposer.backend.host);
-    let leaving = terms.leaving(now, mutant);
+    let leaving = terms.leaving(now);
 
     // One command stops with the file that reaches `BATCH_SIZE` payouts.
     let limit = BATCH_SIZE.next_multiple_of(terms.file_size());
@@ -70,7 +67,7 @@ pub(crate) async fn cut(
     if let Some(first) = waiting.first()
         && reservations.open.is_empty()
         && reservations.closed.is_empty()
-        && !planted!(mutant, SentUnreserved)
+        && !planted!("sent-unreserved")
     {
         let detail = format!(
             "the reservation for {} is missing from the ledger. Missing entries are rebooked when a node becomes leader",
@@ -100,7 +97,7 @@ fn is_due(tables: Reader<'_>, terms: &Terms, status: Status, now: i64) -> Result
 /// Proposes the commands that are due. Returns true if they changed anything.
 async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     let now = now(&context.backend.host);
-    let is_planted = planted!(context.mutant, SilenceIsFailure);
+    let is_planted = planted!("silence-is-failure");
     let (departing, has_tick) = read(&context.backend, Consistency::Stale, move |tables| {
         let control = ControlState::read(tables)?;
         let mut departing = Vec::new();
@@ -122,15 +119,9 @@ async fn start_due(context: &WorkerContext) -> Result<bool, Problem> {
     .await?;
     let mut count = 0;
     for terms in &departing {
-        count += cut(
-            &context.proposer(),
-            &*context.books,
-            terms,
-            now,
-            context.mutant,
-        )
-        .await?
-        .count;
+        count += cut(&context.proposer(), &*context.books, terms, now)
+            .await?
+            .count;
     }
     if has_tick {
         count += context

@@ -1,8 +1,8 @@
 //! The failures of the worker's tasks, which an operator sees in alarms.
 
 use super::drop::DropError;
-use crate::formats::WriteError;
 use holdfast_api::Problem;
+use holdfast_nacha::WriteError;
 use std::io;
 
 /// A failed poll.

@@ -10,19 +10,17 @@ use super::{
     POLL_INTERVAL, WAKE_DELAY, WorkerContext, WorkerError, drop::DropDir, rerun_if,
     unreserved_in_file,
 };
-use crate::{
-    GuaranteeMutant, Mutant,
-    command::Order,
-    formats,
-    interlock::ControlState,
-    interlock::now,
-    proposer::read,
-    store::{self, FileRow},
-    types::FileState,
-};
+use crate::proposer::read;
 use bytes::Bytes;
 use holdfast_api::Consistency;
 use holdfast_host::{BoxFuture, Moment};
+use holdfast_payouts_state::{
+    command::Order,
+    formats,
+    interlock::{ControlState, now},
+    store::{self, FileRow},
+    types::FileState,
+};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Schedule, Task, TaskResult};
 use rand_chacha::{ChaCha8Rng, rand_core::Rng};
@@ -212,7 +210,7 @@ impl Handover<'_> {
             return Err(error.into());
         }
         self.outbox.put(&marker, Bytes::from_static(b"\n")).await?;
-        if planted!(self.context.mutant, HandedInOneStep) {
+        if planted!("handed-in-one-step") {
             self.outbox
                 .rename(&copy, file.name.as_deref().unwrap_or_default())
                 .await?;
@@ -256,8 +254,7 @@ impl Handover<'_> {
         // Some servers return a status other than 404 when renaming a missing file, so rely on the listing. On a local
         // disk, the fsync must also have succeeded.
         let mut moved = self.outbox.rename(&copy, &name).await;
-        let bug = self.context.guarantee_mutant;
-        if planted!(bug, GuaranteeMutant::RetriedUnderNewName) && moved.is_err() {
+        if planted!("retried-under-new-name") && moved.is_err() {
             moved = self.outbox.rename(&copy, &format!("{name}.1")).await;
         }
         let left = self.outbox.list(STAGING).await?;

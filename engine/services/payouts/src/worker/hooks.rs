@@ -2,20 +2,19 @@
 //! list.
 
 use super::{AbortOnDrop, POLL_INTERVAL, WorkerContext, WorkerError, rerun_if};
-use crate::{
-    GuaranteeMutant,
+use crate::proposer::read;
+use futures_util::future::join_all;
+use holdfast_api::{Consistency, Problem};
+use holdfast_host::BoxFuture;
+use holdfast_http::{Client, webhook};
+use holdfast_payouts_state::{
     command::Order,
     ids,
-    proposer::read,
     rails::MAX_RECORDS,
     store::{self, kind},
     types::{Event, Webhook},
     view,
 };
-use futures_util::future::join_all;
-use holdfast_api::{Consistency, Problem};
-use holdfast_host::BoxFuture;
-use holdfast_http::{Client, webhook};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Task, TaskError, TaskResult};
 use serde_json::json;
@@ -121,9 +120,8 @@ async fn deliver(
         return Ok(false);
     };
     events.retain(|event| !arrived.contains(&event.sequence));
-    let bug = context.guarantee_mutant;
     let lane_of = |event: &Event| {
-        if planted!(bug, GuaranteeMutant::WebhookEventsRace) {
+        if planted!("webhook-events-race") {
             return event.sequence.unsigned_abs() % LANES;
         }
         xxh3_64(event.payout.as_bytes()) % LANES
@@ -137,7 +135,7 @@ async fn deliver(
         arrived.extend(posted);
         outcome = failure.map_or(outcome, Err);
     }
-    if planted!(bug, GuaranteeMutant::WebhookFailureIgnored) {
+    if planted!("webhook-failure-ignored") {
         arrived.extend(events.iter().map(|event| event.sequence));
     }
     let through = events

@@ -4,11 +4,8 @@
 //! leaves that directory only once all its facts are in the log.
 
 use super::{POLL_INTERVAL, WorkerContext, WorkerError, drop::DropDir};
-use crate::{
-    Mutant,
-    formats::{self, ParseError, ParsedResponse, Response},
-};
 use holdfast_host::{BoxFuture, Moment};
+use holdfast_payouts_state::formats::{self, ParseError, ParsedResponse, Response};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskError, TaskResult};
 use std::{collections::BTreeMap, time::Duration};
@@ -165,7 +162,7 @@ impl Inbox<'_> {
                 )],
             })
         });
-        if planted!(self.context.mutant, AnswerMovedFirst) {
+        if planted!("answer-moved-first") {
             self.inbox.rename(&path, &target).await?;
         }
         let response = self

@@ -16,16 +16,15 @@ pub(crate) use checks::{enable_checks, unreserved_in_file, upgrade};
 pub(crate) use dispatch::cut;
 
 use crate::{
-    GuaranteeMutant, Mutant, PayoutsSection,
+    PayoutsSection,
     proposer::{Proposer, read},
-    store,
-    types::Account,
 };
 use error::WorkerError;
 use holdfast_api::{Backend, Consistency, Problem};
 use holdfast_host::{BoxFuture, TaskHandle};
 use holdfast_http::{Addresses, Client, ClientConfig, tls::Roots};
 use holdfast_money::{Currency, Date};
+use holdfast_payouts_state::{store, types::Account};
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
 use std::{
     collections::BTreeMap,
@@ -93,7 +92,6 @@ pub trait Books: Send + Sync + 'static {
 
 /// The state of a reservation in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ReservationState {
     /// The amount is reserved.
     Open,
@@ -176,9 +174,7 @@ pub struct Outside {
     /// The trusted root certificates.
     pub roots: Roots,
     /// The worker's failures.
-    pub troubles: WorkerFailures,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
+    pub failures: WorkerFailures,
 }
 
 /// A task that is aborted on drop.
@@ -201,8 +197,6 @@ struct WorkerContext {
     backend: Arc<Backend>,
     books: Arc<dyn Books>,
     failures: WorkerFailures,
-    mutant: Option<Mutant>,
-    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl Worker {
@@ -211,14 +205,6 @@ impl Worker {
     /// # Errors
     /// Returns a message if the root certificates cannot be used.
     pub fn start(backend: &Arc<Backend>, outside: &Outside) -> Result<Option<Worker>, String> {
-        Worker::start_with(backend, outside, None)
-    }
-
-    pub(crate) fn start_with(
-        backend: &Arc<Backend>,
-        outside: &Outside,
-        guarantee_mutant: Option<GuaranteeMutant>,
-    ) -> Result<Option<Worker>, String> {
         let Some(books) = outside.books.clone().filter(|_| outside.section.enabled) else {
             return Ok(None);
         };
@@ -237,9 +223,7 @@ impl Worker {
         let context = WorkerContext {
             backend: backend.clone(),
             books,
-            failures: outside.troubles.clone(),
-            mutant: outside.mutant,
-            guarantee_mutant,
+            failures: outside.failures.clone(),
         };
         let supervisor = Supervisor {
             context,

@@ -145,8 +145,11 @@ fn changed_recipient(
 pub struct Candidate<'a> {
     /// The attempt's id, or `i64::MAX` if it is only planned.
     pub id: i64,
+    /// The expected day of arrival, in days since 1970.
     pub arrives: i64,
+    /// The payee.
     pub payee: &'a Payee,
+    /// The payout's order.
     pub ordered: &'a Ordered,
 }
 

@@ -1,7 +1,7 @@
 //! Format-independent facts from bank responses. Each may arrive twice, late or out of order.
 
 use crate::types::{Payee, Reason, RecallState};
-pub use holdfast_bank_state::Balance;
+use holdfast_bank_state::account::Balance;
 use holdfast_money::{Currency, Date};
 use serde::{Deserialize, Serialize};
 
@@ -11,25 +11,39 @@ use serde::{Deserialize, Serialize};
 pub enum Fact {
     /// A status for one attempt.
     Attempt {
+        /// The attempt.
         about: About,
-        news: BankStatus,
+        /// The status.
+        #[serde(rename = "news")]
+        status: BankStatus,
     },
     /// A status for all unfinished attempts in the file with this id.
     File {
+        /// The file id.
         id: String,
-        news: BankStatus,
+        /// The status.
+        #[serde(rename = "news")]
+        status: BankStatus,
     },
     /// The recipient's bank requests corrected details. `other` is a change that cannot be applied automatically.
     Corrected {
+        /// The attempt.
         about: About,
+        /// The corrected details.
         corrected: Payee,
+        /// A change that needs an operator.
         other: Option<String>,
     },
+    /// A response to a recall.
     Recall {
+        /// The attempt.
         about: About,
+        /// The new state of the recall.
         state: RecallState,
+        /// The reason.
         reason: Reason,
     },
+    /// A statement line, as before data version 20.
     Line(Line),
     /// The balances of a statement. They follow its lines.
     Balances(Balances),
@@ -54,11 +68,13 @@ impl Fact {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct About {
+    /// The end-to-end id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end_to_end: Option<String>,
     /// The file id, which is sufficient if the file has a single payout.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// The fields of an ACH entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ach: Option<AchEntry>,
     /// The attempt's amount, if the bank echoes it.
@@ -72,10 +88,14 @@ pub struct About {
     pub returned_on: Option<Date>,
 }
 
+/// The fields that identify an ACH entry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AchEntry {
+    /// The trace number.
     pub trace: u64,
+    /// The identification number.
     pub id: String,
+    /// The recipient's account number.
     pub account: String,
 }
 
@@ -85,19 +105,24 @@ pub struct AchEntry {
 pub enum BankStatus {
     /// The bank has received the order.
     Received,
+    /// The bank has accepted the order.
     Accepted,
     /// Our account was debited.
     Settled,
     /// The recipient's account was credited.
     Credited,
+    /// The bank has rejected the order.
     Rejected(Rejection),
+    /// The funds have come back.
     Returned(Rejection),
 }
 
 /// The reason for a rejection or a return, and its classification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
+    /// The reason.
     pub reason: Reason,
+    /// Its classification.
     pub cause: Cause,
 }
 
@@ -111,6 +136,7 @@ impl Rejection {
     }
 }
 
+/// The class of a rejection, which determines whether and how a payout is retried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
@@ -122,6 +148,7 @@ pub enum Cause {
     Timing,
     /// The bank already received the order, and may pay the original.
     Duplicate,
+    /// Any other cause.
     #[default]
     Other,
 }
@@ -133,12 +160,16 @@ pub struct Line {
     pub id: String,
     /// Our account, as identified by the bank.
     pub account: String,
+    /// The booking date.
     pub date: Date,
     /// Negative for a debit.
     pub amount: i64,
+    /// The currency.
     pub currency: Currency,
+    /// Whether it is from a notification rather than a statement.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_notification: bool,
+    /// Whether the bank marks it as a charge.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_charge: bool,
     /// The reason, if the bank marks the line as a return.
@@ -150,10 +181,13 @@ pub struct Line {
     /// The id of the file that the line refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// The counterparty's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// The counterparty's account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_account: Option<String>,
+    /// The remittance information.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
 }
@@ -161,8 +195,12 @@ pub struct Line {
 /// The balances of one statement, or those of the earliest and the latest.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Balances {
+    /// Our account, as identified by the bank.
     pub account: String,
+    /// The currency.
     pub currency: Option<Currency>,
+    /// The opening balance.
     pub opening: Option<Balance>,
+    /// The closing balance.
     pub closing: Option<Balance>,
 }

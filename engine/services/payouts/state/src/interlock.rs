@@ -24,11 +24,13 @@ const CLOCK_WINDOW: ClockWindow = ClockWindow {
 };
 const KIND: &str = "course";
 
+/// The state of the service as a whole.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ControlState {
     /// The last time recorded by a leader. Set from the first payout on.
     pub seen: Option<i64>,
+    /// Whether payouts are paused.
     pub is_paused: bool,
     /// Whether the tables were restored and payouts have not resumed since.
     pub is_restored: bool,
@@ -47,14 +49,17 @@ pub struct ControlState {
 }
 
 impl ControlState {
+    /// Reads the state.
     pub fn read(tables: Reader<'_>) -> Result<ControlState, SqlError> {
         Ok(store::note(tables, KIND, "")?.unwrap_or_default())
     }
 
+    /// Stores the state.
     pub fn write(&self, change: &Change<'_>) -> Result<(), SqlError> {
         store::write_note(change, KIND, "", self)
     }
 
+    /// Returns whether a clock is too far from the last recorded time.
     pub fn is_clock_suspect(&self, now: i64) -> bool {
         self.seen
             .is_some_and(|seen| !CLOCK_WINDOW.contains(seen, now))

@@ -8,18 +8,15 @@
 //! - The bytes of a file never change.
 //! - Each statement line is booked once: against payouts, or into suspense.
 //!
-//! `holdfast-payouts` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
+//! `holdfast-payouts` has the handlers.
 
 pub mod apply;
 pub mod check;
 pub mod command;
 pub mod fact;
 pub mod formats;
-pub mod guarantee_mutant;
 pub mod ids;
 pub mod interlock;
-pub mod mutant;
 pub mod plan;
 pub mod rails;
 pub mod store;
@@ -28,4 +25,3 @@ pub mod upgrade;
 pub mod view;
 
 use apply::Payouts;
-use mutant::Mutant;

@@ -2,7 +2,7 @@
 //! validated first.
 
 use crate::{
-    command::{Applied, PayoutSpec, conflict, invalid, not_found},
+    command::PayoutSpec,
     ids,
     interlock::ControlState,
     rails::{self, MAX_RECORDS, RailRejection, Rails, Slot, Terms, Timetable},
@@ -11,7 +11,10 @@ use crate::{
 };
 use holdfast_iso20022::{is_qr_iban, is_qr_reference};
 use holdfast_money::Date;
-use holdfast_tables::{Reader, SqlError};
+use holdfast_tables::{
+    Reader, SqlError,
+    rejection::{Applied, conflict, invalid, not_found},
+};
 
 /// The maximum length of the text in an ACH entry, in characters.
 const ACH_REFERENCE: usize = 80;
@@ -19,19 +22,28 @@ const ACH_REFERENCE: usize = 80;
 /// The route and approval requirements of one attempt.
 #[derive(Clone, Debug)]
 pub struct Plan {
+    /// The payee.
     pub payee: Payee,
+    /// The rail id.
     pub rail: String,
+    /// The fee, in minor units.
     pub fee: i64,
+    /// The departure.
     pub slot: Slot,
-    /// The number of approvals required, and the rules that require them.
+    /// The number of approvals required.
     pub needs: u32,
+    /// The rules that require approvals.
     pub rules: Vec<String>,
 }
 
+/// Chooses the rail and the approvals of attempts.
 pub struct Planner<'a> {
     tables: Reader<'a>,
+    /// The rails.
     pub rails: Rails,
+    /// The rules.
     pub rules: Vec<Rule>,
+    /// The next departures of the rails.
     pub timetable: Timetable,
     /// Whether any notice exists, so that an account may be blocked.
     pub has_notices: bool,
@@ -53,6 +65,7 @@ pub fn check_reference(payee: &Payee, reference: Option<&str>) -> Result<(), &'s
 }
 
 impl<'a> Planner<'a> {
+    /// Reads the rails and the rules.
     pub fn new(tables: Reader<'a>, timetable: Timetable) -> Result<Planner<'a>, SqlError> {
         let control = ControlState::read(tables)?;
         Ok(Planner {
@@ -136,7 +149,7 @@ impl<'a> Planner<'a> {
             .iter()
             .filter(|rule| rule.concerns(spec.amount, spec.currency))
         {
-            if rule.refuse == Some(true) {
+            if rule.reject == Some(true) {
                 return Err(conflict(format!(
                     "rule `{}` rejects a payout of {}",
                     rule.id,

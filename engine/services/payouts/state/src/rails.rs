@@ -4,7 +4,7 @@
 //! versions reach the same state.
 
 use crate::{
-    Mutant, store,
+    store,
     types::{
         Account, Amount, Format, Payee, Rail, RailOptions, RailRecord, Record, Scheme,
         ValidationError,
@@ -27,7 +27,7 @@ const INSTANT_RESPONSE_TIMEOUT: i64 = 15 * 60;
 const RESPONSE_TIMEOUT_DAYS: u32 = 2;
 
 impl Scheme {
-    #[doc(hidden)]
+    /// Returns whether it is ACH or same-day ACH.
     pub fn is_ach(self) -> bool {
         matches!(self, Scheme::Ach | Scheme::AchSameDay)
     }
@@ -41,7 +41,6 @@ impl Scheme {
     }
 
     /// Returns the scheme's default terms for an account in this currency.
-    #[doc(hidden)]
     pub fn usual(self, currency: Currency) -> Rail {
         let new_york = (Calendar::FederalReserve, "America/New_York");
         let (calendar, zone) = match currency.code() {
@@ -92,7 +91,6 @@ impl Scheme {
 
 impl Rail {
     /// Returns the rail's banking days and cut-offs.
-    #[doc(hidden)]
     pub fn hours(&self) -> Hours {
         let has_batches = matches!(
             self.scheme,
@@ -117,15 +115,25 @@ impl Rail {
 /// A fully specified rail with its account. Amounts are in minor units.
 #[derive(Clone, Debug)]
 pub struct Terms {
+    /// The rail's record.
     pub rail: Rail,
+    /// The variants of its files.
     pub options: RailOptions,
+    /// Its bank account.
     pub account: Account,
+    /// The payment scheme.
     pub scheme: Scheme,
+    /// The currency.
     pub currency: Currency,
+    /// The file format.
     pub format: Format,
+    /// The bank's price for one payout.
     pub cost: i64,
+    /// The fee for one payout.
     pub fee: i64,
+    /// The maximum amount of one payout.
     pub max_amount: i64,
+    /// The maximum total of one day.
     pub daily_limit: i64,
 }
 
@@ -257,6 +265,7 @@ impl Terms {
         })
     }
 
+    /// Returns whether the rail takes new attempts.
     pub fn is_enabled(&self) -> bool {
         self.rail.enabled != Some(false)
     }
@@ -310,9 +319,9 @@ impl Terms {
     }
 
     /// Returns the schedule of a file created now.
-    pub fn leaving(&self, now: i64, mutant: Option<Mutant>) -> Leaving {
+    pub fn leaving(&self, now: i64) -> Leaving {
         let mut hours = self.rail.hours();
-        if planted!(mutant, HolidaysIgnored) {
+        if planted!("holidays-ignored") {
             (hours.calendar, hours.holidays) = (Calendar::Weekdays, Vec::new());
         }
         let departure = hours.leaving(now.cast_unsigned());
@@ -327,7 +336,7 @@ impl Terms {
             day: departure.day,
             arrives: departure.arrives,
             local: hours.local(now.cast_unsigned()),
-            patience: timeout,
+            timeout,
             next_day: (next.at.cast_signed(), next.arrives),
         }
     }
@@ -338,11 +347,13 @@ impl Terms {
 pub struct Leaving {
     /// The banking day whose cut-off the file meets.
     pub day: Date,
+    /// The expected day of arrival.
     pub arrives: Date,
     /// The bank's local date and time.
     pub local: (Date, TimeOfDay),
     /// The bank response timeout, in seconds after handover. ACH counts as settled when it expires.
-    pub patience: i64,
+    #[serde(rename = "patience")]
+    pub timeout: i64,
     /// The departure time and arrival date of payouts deferred by the daily limit.
     pub next_day: (i64, Date),
 }
@@ -350,7 +361,9 @@ pub struct Leaving {
 /// The next departure of a rail.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Slot {
+    /// The time, in seconds since the Unix epoch.
     pub departs: i64,
+    /// The expected day of arrival.
     pub arrives: Date,
 }
 
@@ -359,6 +372,7 @@ pub struct Slot {
 pub struct Timetable(BTreeMap<String, BTreeMap<i64, Slot>>);
 
 impl Timetable {
+    /// Computes the next departures of rails, from now and from each of `days`.
     pub fn of<'r>(
         rails: impl Iterator<Item = &'r Rail>,
         now: i64,

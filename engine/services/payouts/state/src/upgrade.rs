@@ -1,22 +1,22 @@
-//! Switches the service to the rules of data version 30, once every member can apply them.
+//! Switches the service to the rules of data version 30.
 //!
-//! Replicas must apply a command identically, whichever version they run and however often they replay it. A rule that
+//! Replicas must apply a command identically, however often they replay it. A rule that
 //! differs from version 29 therefore depends on [`ControlState::is_upgraded`](crate::interlock::ControlState::is_upgraded).
 
-use crate::{
-    apply,
-    command::{Applied, CommandError},
+use crate::apply;
+use holdfast_tables::{
+    Change, Migration, Schema, TableService,
+    rejection::{Applied, CommandError},
 };
-use holdfast_tables::{Change, Migration, Schema, Service};
 
-/// The table service whose only command enables the new rules. It also owns the table that they need, because older
-/// versions reject a database with a newer migration of `payouts`.
+/// The table service whose only command enables the new rules. It also owns the table that they need, under a
+/// name of its own that is stored in the database.
 pub struct Upgrade;
 
-impl Service for Upgrade {
+impl TableService for Upgrade {
     type Command = ();
     type Outcome = ();
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "payouts-upgrade",

@@ -150,6 +150,7 @@ pub fn describe_hold(tables: Reader<'_>, attempt: &Attempt) -> Result<String, Sq
     })
 }
 
+/// Replaces control characters with spaces.
 pub fn plain(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

@@ -61,8 +61,13 @@ impl ApplyContext<'_, '_> {
 
     fn move_balances(&mut self, old: &Account, new: &mut Account) -> Result<(), SqlError> {
         let sql = "SELECT ifnull(sum(amount), 0) FROM bank_lines
-                   WHERE account = ?1 AND is_booked AND state IN (0, 1)";
-        let suspense: i64 = self.tables().one(sql, [old.row_id], |row| row.get(0))?;
+                   WHERE account = ?1 AND is_booked AND state IN (?2, ?3)";
+        let values = [
+            old.row_id,
+            State::Unmatched as i64,
+            State::Contradictory as i64,
+        ];
+        let suspense: i64 = self.tables().one(sql, values, |row| row.get(0))?;
         let opening = old.booked_opening.map_or(0, |(_, amount)| amount);
         let balance = opening.saturating_add(old.totals.lines);
         let postings = [
@@ -162,7 +167,9 @@ impl ApplyContext<'_, '_> {
             let mut row = Row::new(old.id, account, 0, report);
             match old.verdict {
                 Verdict::Matched(matched) => row.set_match(service, matched),
-                Verdict::Review(review) => row.set_open(State::Unmatched, service, review),
+                Verdict::Review(review) | Verdict::Suggestion(review) => {
+                    row.set_open(State::Unmatched, service, review)
+                }
                 Verdict::Contradiction(_) | Verdict::Unrelated => {
                     row.set_dismissed(service);
                 }

@@ -1,6 +1,6 @@
 //! Pairs the lines of a file with those that the bank book has, and stores the rest.
 
-use super::{ApplyContext, MAX_SHIFT, Mutant};
+use super::{ApplyContext, MAX_SHIFT};
 use crate::{
     Account, AccountRef, Balance, Imported, Row, State,
     command::Report,
@@ -48,7 +48,8 @@ impl ApplyContext<'_, '_> {
         let mut account = self.open_account(account_ref)?;
         let is_restricted = account_ref.is_restricted && !account.owner.is_empty();
         let mut pairings = self.pair(&account, file, &lines)?;
-        if planted!(self.mutant, LineAgain) {
+        if planted!("bank-line-again") || planted!("statement-line-again") || planted!("line-again")
+        {
             file = self.change.index().cast_signed();
             pairings.fill(None);
         }
@@ -158,7 +159,7 @@ impl ApplyContext<'_, '_> {
         self.tables().all(sql, values, |row| {
             let row = line::from_row(row)?;
             Ok(Candidate {
-                row_id: row.place,
+                row_id: row.row_id,
                 reports: row.reports.iter().map(Features::of).collect(),
             })
         })
@@ -280,7 +281,7 @@ impl ApplyContext<'_, '_> {
         if row.is_frozen && row.state != State::Matched {
             row.set_match(owner.name(), Match::default());
         }
-        if let Some(id) = row.line().legacy_id.clone().filter(|_| row.place == 0) {
+        if let Some(id) = row.line().legacy_id.clone().filter(|_| row.row_id == 0) {
             row.id = id;
         }
         Ok(true)
@@ -294,7 +295,7 @@ impl ApplyContext<'_, '_> {
         mut incoming: Vec<Incoming>,
     ) -> Result<Vec<Imported>, SqlError> {
         let mut results = Vec::new();
-        let loaded = BTreeSet::from_iter(incoming.iter().map(|line| line.row.place));
+        let loaded = BTreeSet::from_iter(incoming.iter().map(|line| line.row.row_id));
         // A reversal looks for its original in the tables, so it is a run of its own.
         let is_plain = |line: &Incoming| line.row.line().returned.is_none();
         for run in incoming.chunk_by_mut(|current, next| is_plain(current) && is_plain(next)) {
@@ -302,9 +303,9 @@ impl ApplyContext<'_, '_> {
             self.match_rows(account, unmatched.map(|line| &mut line.row).collect())?;
 
             for line in run {
-                let is_new = line.row.place == 0 && line.row.booked.is_none();
+                let is_new = line.row.row_id == 0 && line.row.booked.is_none();
                 if line.is_changed {
-                    if self.is_extended {
+                    if !self.is_legacy {
                         self.replace_by_parts(account, &mut line.row, &loaded)?;
                     }
                     // Only the lookup above needs it.
@@ -314,7 +315,7 @@ impl ApplyContext<'_, '_> {
                 if let Some(position) = line.position {
                     let sql = "INSERT INTO bank_positions VALUES (?1, ?2, ?3)";
                     self.change
-                        .execute(sql, params![file, position, line.row.place])?;
+                        .execute(sql, params![file, position, line.row.row_id])?;
                 }
                 results.push(Imported {
                     is_new,

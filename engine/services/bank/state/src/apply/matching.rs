@@ -5,7 +5,7 @@ use crate::{
     Account, Imported, Row, State, account,
     entries::book_line,
     line::{self, total},
-    participant::{ExtendedVerdict, Match, Offer, Participant, Review, Verdict},
+    participant::{Match, Offer, Participant, Review, Verdict},
     rules::{self, RuleSet},
     text::{folded_key, key},
 };
@@ -121,7 +121,7 @@ impl ApplyContext<'_, '_> {
 
         // A line that may be a participant's payment needs an operator, whatever the rules say.
         open.retain(|row| !claimed.contains(&row.id));
-        if self.is_extended && !open.is_empty() {
+        if !self.is_legacy && !open.is_empty() {
             let rules = RuleSet::new(rules::all(self.tables())?);
             for row in open {
                 apply_rules(&rules, account.currency, row);
@@ -150,26 +150,20 @@ impl ApplyContext<'_, '_> {
             is_repeated,
             ..row.offer()
         }));
-        let is_extended = self.is_extended;
         let verdicts = self.delegate(participant, account, |change, context| {
-            if is_extended {
-                return participant.match_lines_extended(change, context, &offers);
-            }
-            let verdicts = participant.match_lines(change, context, &offers)?;
-            Ok(verdicts.into_iter().map(ExtendedVerdict::from).collect())
+            participant.match_lines(change, context, &offers)
         })?;
         assert_eq!(verdicts.len(), rows.len(), "each line has a verdict");
 
         let mut claimed = Vec::new();
-        for (row, extended) in rows.into_iter().zip(verdicts) {
-            match extended.verdict {
+        for (row, verdict) in rows.into_iter().zip(verdicts) {
+            match verdict {
                 Verdict::Matched(matched) => row.set_match(service, matched),
                 Verdict::Review(review) => {
-                    if !extended.is_suggestion {
-                        claimed.push(row.id.clone());
-                    }
+                    claimed.push(row.id.clone());
                     row.set_open(State::Unmatched, service, review);
                 }
+                Verdict::Suggestion(review) => row.set_open(State::Unmatched, service, review),
                 Verdict::Contradiction(reason) => {
                     let candidates = Vec::new();
                     row.set_open(State::Contradictory, service, Review { reason, candidates });
@@ -243,7 +237,7 @@ impl ApplyContext<'_, '_> {
         }
 
         let sql = "SELECT place, body FROM bank_lines INDEXED BY bank_lines_by_amount
-                   WHERE account = ?1 AND amount = ?2 AND day BETWEEN ?3 - ?4 AND ?3 AND state IN (0, 3)
+                   WHERE account = ?1 AND amount = ?2 AND day BETWEEN ?3 - ?4 AND ?3 AND state IN (?6, ?7)
                    ORDER BY day DESC, file DESC, formats DESC, place DESC LIMIT ?5";
         let day = line.date.number();
         let values = params![
@@ -251,7 +245,9 @@ impl ApplyContext<'_, '_> {
             -line.amount,
             day,
             REVERSAL_DAYS,
-            MAX_ORIGINALS
+            MAX_ORIGINALS,
+            State::Unmatched as i64,
+            State::Matched as i64
         ];
         let rows = self.tables().all(sql, values, line::from_row)?;
         if rows.len() as i64 == MAX_ORIGINALS && line.end_to_end.is_empty() {

@@ -21,14 +21,6 @@ use std::collections::BTreeMap;
 /// The number of days by which two formats may date one line differently.
 pub const MAX_SHIFT: i64 = 4;
 
-/// A planted bug for measuring the simulator. Active only with debug assertions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Mutant {
-    /// A line that is imported again counts as new.
-    LineAgain,
-}
-
 /// The tables of the bank book.
 pub const SCHEMA: Schema = Schema {
     name: "bank",
@@ -44,15 +36,13 @@ pub fn apply(
     change: &mut Change<'_>,
     participants: &[Box<dyn Participant>],
     command: Command,
-    mutant: Option<Mutant>,
 ) -> Applied<Vec<Imported>> {
     let mut context = ApplyContext {
         change,
         participants,
         now: command.now,
         data: &command.data,
-        is_extended: false,
-        mutant,
+        is_legacy: true,
     };
     match command.data.get(SCHEMA.name) {
         None => context.apply(command.operation),
@@ -70,9 +60,9 @@ struct ApplyContext<'a, 'b> {
     participants: &'a [Box<dyn Participant>],
     now: u64,
     data: &'a BTreeMap<String, String>,
-    /// Whether the matching of data version 30 applies. Commands of older versions must replay to their old results.
-    is_extended: bool,
-    mutant: Option<Mutant>,
+    /// Whether the command lacks an [`Extension`]. Such a command matches lines as before data version 30, so that old logs
+    /// replay to their old results.
+    is_legacy: bool,
 }
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
@@ -98,6 +88,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             now: self.now,
             data: self.data.get(participant.name()).map_or("", String::as_str),
             account,
+            is_legacy: self.is_legacy,
         };
         self.change
             .delegate(participant.name(), |change| part(change, &context))
@@ -143,7 +134,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         operation: Operation,
     ) -> Applied<Vec<Imported>> {
         self.change.require_version(EXTENDED_SINCE)?;
-        self.is_extended = true;
+        self.is_legacy = false;
         match extension {
             Extension::Matching => self.apply(operation),
             Extension::Split { line, split } => self.review(&line, |context, account, row| {
@@ -174,7 +165,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
 /// Describes a line that the command has changed.
 fn changed(row: &Row) -> Imported {
     Imported {
-        place: row.place,
+        row_id: row.row_id,
         is_open: row.state.is_open(),
         ..Imported::CHANGE
     }

@@ -102,7 +102,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn assign(&mut self, account: &Account, row: &mut Row, target: Target) -> Applied {
         check_open(row)?;
         match target {
-            Target::LedgerAccount(name) if !self.is_extended && is_reserved(&name) => {
+            Target::LedgerAccount(name) if self.is_legacy && is_reserved(&name) => {
                 return Err(invalid("`ledger_account`: it mirrors a bank account"));
             }
             Target::LedgerAccount(name) => {

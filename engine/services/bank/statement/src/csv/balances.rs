@@ -9,8 +9,8 @@ use crate::{Balance, Line, Statement, values::check_balances};
 use holdfast_money::{
     Currency, Date, Number,
     table::{Record, SheetError},
-    text::key,
 };
+use holdfast_text::key;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A row's change to the balance, and the balance that the row states. Sums of a million rows exceed 64 bits.

@@ -10,8 +10,8 @@ use super::{
 use holdfast_money::{
     Currency,
     table::{Currencies, Record, Table, split_brackets},
-    text::{Vocabulary, key},
 };
+use holdfast_text::{Vocabulary, key};
 use std::collections::BTreeSet;
 
 /// Separates the name of a mapped column from its field in the header.

@@ -5,8 +5,9 @@ use super::{
     words::{FIELDS, Role},
 };
 use crate::MAX_LINES;
-use holdfast_money::table::{Day, Options, Record, Shape, SheetError, Table};
-use holdfast_tabular::{Rows, UTF_8};
+use holdfast_money::table::{Day, Record, Shape, SheetError, Table};
+use holdfast_tabular::{Options, Rows};
+use holdfast_text::UTF_8;
 
 const SHAPE: Shape = Shape {
     score,

@@ -9,9 +9,10 @@ use super::{
 };
 use holdfast_money::{
     Date, Number,
-    table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Options, Record, SheetError, Table},
-    text::{key, words},
+    table::{Currencies, Day, Figure, Marks, Record, SheetError, Table},
 };
+use holdfast_tabular::{DateOrder, Mark, Options};
+use holdfast_text::{key, words};
 
 /// The amount of a row.
 pub(super) struct Amount<'a> {

@@ -1,6 +1,6 @@
 //! The headers and the other words that banks use in tables.
 
-use holdfast_money::text::{Vocabulary, key};
+use holdfast_text::{Vocabulary, key};
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

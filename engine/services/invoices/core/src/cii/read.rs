@@ -1,9 +1,10 @@
 //! Reads CII, in every profile of Factur-X.
 
 use crate::{
-    Address, Adjustment, Currency, Date, DirectDebit, Document, Foreign, Language, Line, Party,
-    Payment, Period, Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
+    Address, Adjustment, DirectDebit, Document, Foreign, Language, Line, Party, Payment, Preceding,
+    ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
 };
+use holdfast_money::{Currency, Date, Period};
 
 const ADJUSTMENT: &str = "SpecifiedTradeAllowanceCharge";
 

@@ -1,11 +1,11 @@
 //! Writes CII, with elements in schema order.
 
 use crate::{
-    Address, Adjustment, Currency, Date, Document, Line, Party, Period, Profile, Supplement, Tax,
-    TaxTotal,
+    Address, Adjustment, Document, Line, Party, Profile, Supplement, Tax, TaxTotal,
     syntax::{self, Output},
     xml,
 };
+use holdfast_money::{Currency, Date, Period};
 use holdfast_xml::Writer;
 
 const NAMESPACES: [(&str, &str); 4] = [

@@ -1,11 +1,8 @@
 //! Identifies a spreadsheet's columns from their headers.
 
-use crate::{
-    Prices,
-    table::{Currencies, Record, SheetError, Table, split_brackets},
-    text::{Vocabulary, words},
-    unit_code,
-};
+use crate::{Prices, unit_code};
+use holdfast_money::table::{Currencies, Record, SheetError, Table, split_brackets};
+use holdfast_text::{Vocabulary, words};
 use std::sync::LazyLock;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

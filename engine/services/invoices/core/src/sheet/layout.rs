@@ -1,10 +1,9 @@
 //! Separates the invoice lines of a spreadsheet from its headings, notes and totals.
 
 use super::columns::{Columns, cell};
-use crate::{
-    table::{Currencies, Figure, Mark, Record, SheetError, Table},
-    text::{Vocabulary, words},
-};
+use holdfast_money::table::{Currencies, Figure, Record, SheetError, Table};
+use holdfast_tabular::Mark;
+use holdfast_text::{Vocabulary, words};
 use std::{cmp::Ordering, sync::LazyLock};
 
 /// The significant rows of a sheet.

@@ -6,14 +6,13 @@ mod quantities;
 mod rates;
 mod totals;
 
-pub use crate::table::SheetError;
-
-use crate::{
-    Currency, Number, Prices,
-    money::rounded,
-    table::{Currencies, Figure, Mark, Marks, Options, Record, Shape, Table},
-};
+use crate::Prices;
 use columns::{Column, Columns, cell};
+use holdfast_money::{
+    Currency, Number, rounded,
+    table::{Currencies, Figure, Marks, Record, Shape, SheetError, Table},
+};
+use holdfast_tabular::{Mark, Options};
 use layout::Layout;
 use rust_decimal::Decimal;
 

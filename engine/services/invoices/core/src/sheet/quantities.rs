@@ -4,10 +4,10 @@ use super::{
     MAX_PRICE_DECIMALS, Reader, Row,
     columns::{Column, cell, holds_no_quantity},
 };
-use crate::{
+use crate::unit_code;
+use holdfast_money::{
     Number,
     table::{Figure, Record, SheetError},
-    unit_code,
 };
 
 /// The decimal places kept when converting a duration such as `1:20` to hours.

@@ -1,10 +1,12 @@
 //! Distinguishes VAT rates from VAT amounts.
 
 use super::{Reader, Row, columns::cell, line_total, rate, totals::tax_of};
-use crate::{
-    Number, Prices,
-    table::{Figure, Mark, Record, SheetError},
+use crate::Prices;
+use holdfast_money::{
+    Number,
+    table::{Figure, Record, SheetError},
 };
+use holdfast_tabular::Mark;
 use rust_decimal::Decimal;
 
 /// The most common rates in Europe, in tenths of a percent.

@@ -6,11 +6,12 @@ use super::{
     layout::{Sum, marks_tax_included},
     line_total, rate,
 };
-use crate::{
-    Number, Prices,
-    money::rounded,
-    table::{Figure, Mark, Record, SheetError},
+use crate::Prices;
+use holdfast_money::{
+    Number, rounded,
+    table::{Figure, Record, SheetError},
 };
+use holdfast_tabular::Mark;
 use rust_decimal::Decimal;
 use std::collections::BTreeMap;
 
@@ -38,7 +39,7 @@ impl Sums {
     fn of(row: &Row, prices: Prices) -> Option<Sums> {
         let amount = line_total(row, row.price?)?;
         // The bound keeps every sum within a `Decimal`.
-        if amount.abs() > crate::MAX_AMOUNT.into() {
+        if amount.abs() > holdfast_money::MAX_AMOUNT.into() {
             return None;
         }
         let rates = rate(row).map_or([Decimal::ZERO, MAX_RATE.into()], |rate| [rate; 2]);

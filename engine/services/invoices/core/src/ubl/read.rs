@@ -1,9 +1,10 @@
 //! Reads UBL.
 
 use crate::{
-    Address, Adjustment, Currency, DirectDebit, Document, Foreign, Kind, Language, Line, Party,
-    Payment, Period, Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
+    Address, Adjustment, DirectDebit, Document, Foreign, Kind, Language, Line, Party, Payment,
+    Preceding, ReadError, Tax, TaxTotal, Totals, syntax, xml::Element,
 };
+use holdfast_money::{Currency, Period};
 
 /// Reads an Invoice or a CreditNote.
 pub(crate) fn read(root: Element) -> Result<Document, ReadError> {

@@ -1,11 +1,11 @@
 //! Writes UBL, with elements in schema order.
 
 use crate::{
-    Address, Adjustment, Currency, Document, Kind, Line, Number, Party, Period, Profile,
-    Supplement, Tax,
+    Address, Adjustment, Document, Kind, Line, Party, Profile, Supplement, Tax,
     syntax::{self, ANY_MEANS, Output},
     xml,
 };
+use holdfast_money::{Currency, Number, Period};
 use holdfast_xml::Writer;
 
 const NAMESPACE: &str = "urn:oasis:names:specification:ubl:schema:xsd";

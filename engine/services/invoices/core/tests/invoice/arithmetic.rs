@@ -3,6 +3,7 @@
 use crate::{config, documents::*, json, number};
 use holdfast_fixtures::public;
 use holdfast_invoice::*;
+use holdfast_money::{Currency, MAX_AMOUNT, Number, allocate};
 use proptest::{collection::vec, prelude::*, sample::select};
 use rust_decimal::Decimal;
 use serde_json::Value;

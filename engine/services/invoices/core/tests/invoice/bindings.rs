@@ -1,9 +1,8 @@
 //! The syntax bindings of EN 16931: where UBL and CII state each business term of a document.
 
 use crate::{documents::*, number};
-use holdfast_invoice::{
-    Collection, Currency, Document, Language, Number, Profile, Supplement, cii, ubl,
-};
+use holdfast_invoice::{Collection, Document, Language, Profile, Supplement, cii, ubl};
+use holdfast_money::{Currency, Number};
 use roxmltree::Node;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

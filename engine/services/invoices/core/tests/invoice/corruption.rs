@@ -1,7 +1,8 @@
 //! Corrupt files are read or rejected, and never cause a panic.
 
 use crate::{config, documents, sheets, statements};
-use holdfast_invoice::{cii, iban, read, sheet, statement, ubl, unit_code};
+use holdfast_invoice::{cii, read, sheet, statement, ubl, unit_code};
+use holdfast_money::iban;
 use proptest::{
     collection::vec,
     prelude::*,

@@ -2,6 +2,7 @@
 
 use crate::{config, number};
 use holdfast_invoice::*;
+use holdfast_money::{Currency, Date, Interval, Number};
 use proptest::{
     collection::vec, option, prelude::*, sample::select, strategy::ValueTree,
     test_runner::TestRunner,

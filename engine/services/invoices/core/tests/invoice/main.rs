@@ -14,7 +14,7 @@ mod statements;
 mod syntaxes;
 mod third_party;
 
-use holdfast_invoice::Number;
+use holdfast_money::Number;
 use proptest::test_runner::{Config, RngSeed};
 use std::path::{Path, PathBuf};
 

@@ -1,6 +1,7 @@
 //! E-invoices as other programs write them, with the terms of EN 16931 that the service never writes itself.
 
-use holdfast_invoice::{Number, read};
+use holdfast_invoice::read;
+use holdfast_money::Number;
 use serde_json::{Value, json};
 
 /// Minimal invoices. The comments mark where a case inserts elements.

@@ -143,10 +143,10 @@ fn explain(error: lopdf::Error) -> PaperError {
             PaperError::TooLarge { limit }
         }
         Decryption(_) | InvalidPassword | UnsupportedSecurityHandler(_) => PaperError::Encrypted,
-        other => PaperError::Damaged(other.to_string()),
+        other => PaperError::Corrupt(other.to_string()),
     }
 }
 
 fn corrupt(reason: &str) -> PaperError {
-    PaperError::Damaged(reason.to_owned())
+    PaperError::Corrupt(reason.to_owned())
 }

@@ -4,8 +4,8 @@ use crate::{
     sheet::{account_name, payment_reference},
     wrap::one_line,
 };
-use holdfast_invoice::{Currency, Document};
-use holdfast_money::is_creditor_reference;
+use holdfast_invoice::Document;
+use holdfast_money::{Currency, is_creditor_reference};
 use qrcodegen::{QrCode, QrCodeEcc, QrSegment, Version};
 use std::ops::RangeInclusive;
 

@@ -22,7 +22,8 @@ pub(crate) use logo::decode_logo;
 
 use crate::{Extras, PaperError, Pdf, sheet::Sheet, wrap::one_line};
 use font::Fonts;
-use holdfast_invoice::{Date, Document, Paper, Supplement};
+use holdfast_invoice::{Document, Paper, Supplement};
+use holdfast_money::Date;
 use krilla::{
     SerializeSettings,
     configure::{Archival, ConfigurationBuilder},

@@ -1,6 +1,7 @@
 //! The names of common units and countries.
 
-use holdfast_invoice::{Language, Number};
+use holdfast_invoice::Language;
+use holdfast_money::Number;
 
 /// A code with its English, German and French name.
 type Names = [&'static str; 4];

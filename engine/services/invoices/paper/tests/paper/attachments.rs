@@ -111,7 +111,7 @@ fn each_failure_has_its_own_error() {
     assert_eq!(attachment(b"<invoice/>"), Err(PaperError::NotPdf));
     assert_eq!(attachment(&ours(None)), Err(PaperError::NoAttachment));
     let mut bytes = ours(Some(XML));
-    assert_matches!(attachment(&bytes[..300]), Err(PaperError::Damaged(_)));
+    assert_matches!(attachment(&bytes[..300]), Err(PaperError::Corrupt(_)));
     assert!(attachment(&with_tree(&"[".repeat(100_000))).is_err());
 
     let find =
@@ -119,7 +119,7 @@ fn each_failure_has_its_own_error() {
     let start = find(&bytes, b"/Params").expect("the attachment");
     let end = start + find(&bytes[start..], b"\nendstream").expect("its end");
     bytes[end - 10] ^= 1;
-    assert_matches!(attachment(&bytes), Err(PaperError::Damaged(_)));
+    assert_matches!(attachment(&bytes), Err(PaperError::Corrupt(_)));
 
     if let Some(locked) = rewritten("--encrypt user owner 256 --") {
         assert_eq!(attachment(&locked), Err(PaperError::Encrypted));
@@ -158,7 +158,7 @@ proptest! {
         }
         bytes.truncate(cut.map_or(usize::MAX, |cut| cut.index(bytes.len())));
         // This is the answer to a panic in the parser.
-        let panicked = PaperError::Damaged("it cannot be parsed".to_owned());
+        let panicked = PaperError::Corrupt("it cannot be parsed".to_owned());
         prop_assert_ne!(attachment(&bytes), Err(panicked));
     }
 }

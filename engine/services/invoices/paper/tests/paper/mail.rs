@@ -46,8 +46,10 @@ fn subjects_and_messages() {
 
 #[test]
 fn no_letter_about_a_charged_invoice_asks_for_a_transfer() {
-    let mut supplement = Supplement::default();
-    supplement.collection = Collection::Automatic;
+    let supplement = Supplement {
+        collection: Collection::Automatic,
+        ..Supplement::default()
+    };
     let reminder = Occasion::Reminder { level: 2, open: 1 };
     for (language, warning, request) in [
         (Language::En, "Do not transfer", "Please pay"),

@@ -1,9 +1,10 @@
 //! Documents of invented companies.
 
 use holdfast_invoice::{
-    Address, Basis, Category, Currency, Date, Document, Item, Kind, Language, Line, Number, Party,
-    Payment, Period, Preceding, Prices, Reduction, Size, Tax, compute,
+    Address, Basis, Category, Document, Item, Kind, Language, Line, Party, Payment, Preceding,
+    Prices, Reduction, Size, Tax, compute,
 };
+use holdfast_money::{Currency, Date, Number, Period};
 
 fn some(text: &str) -> Option<String> {
     Some(text.to_owned())

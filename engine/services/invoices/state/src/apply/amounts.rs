@@ -2,11 +2,13 @@
 
 use super::{ApplyContext, payments::unsettled};
 use crate::{
-    command::{Applied, invalid},
     store::{self, InvoiceRow},
     types::Money,
 };
-use holdfast_tables::SqlError;
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, invalid},
+};
 
 impl ApplyContext<'_, '_> {
     /// Rejects a JSON number that matches an amount of the invoice in major units, and none in minor units.

@@ -7,20 +7,20 @@ use super::{
 };
 use crate::{
     Invoices,
-    command::{Applied, conflict, invalid},
     store::{self, InvoiceRow},
     types::{BankLine, Customer, LineState, Payment, Record, SELLER, Seller, SellerOptions},
     upgrade,
 };
 use holdfast_bank_state::{
-    Account,
-    participant::{
-        Context, ExtendedVerdict, KnownAccount, Match, Offer, OldLine, Participant, Review, Verdict,
-    },
-    statement::Line,
+    account::Account,
+    participant::{Context, KnownAccount, Match, Offer, OldLine, Participant, Review, Verdict},
 };
-use holdfast_invoice::Currency;
-use holdfast_tables::{Change, Reader, Service, SqlError, params};
+use holdfast_money::Currency;
+use holdfast_statement::Line;
+use holdfast_tables::{
+    Change, Reader, SqlError, TableService, params,
+    rejection::{Applied, conflict, invalid},
+};
 use std::collections::BTreeMap;
 
 /// The number of old records, or of old lines, that one command migrates.
@@ -53,39 +53,6 @@ fn to_match(items: Vec<(String, i64)>, currency: Currency) -> Match {
     }
 }
 
-/// Matches lines to invoices. Commands from before data version 30 are not extended, and must replay to their old
-/// results.
-fn match_lines(
-    service: &Invoices,
-    change: &mut Change<'_>,
-    context: &Context<'_>,
-    lines: &[Offer<'_>],
-    is_extended: bool,
-) -> Result<Vec<ExtendedVerdict>, SqlError> {
-    let currency = context.account.currency;
-    let mut context = ApplyContext::new(change, context.now, service.mutant)?;
-    let verdict = |offer: &Offer<'_>| {
-        // A fee may repeat the text of the payment that it was charged for.
-        if is_extended && offer.line.is_charge {
-            return Ok(Verdict::Unrelated.into());
-        }
-
-        let mut decision = context.decide(offer.line, currency)?;
-        if is_extended {
-            decision = context.check_unknown_number(offer.line, decision)?;
-        }
-        Ok(match decision {
-            Decision::Pay(invoices) => {
-                Verdict::Matched(to_match(context.share(offer, invoices)?, currency)).into()
-            }
-            Decision::Review(review) => Verdict::Review(review).into(),
-            Decision::Suggest(review) => ExtendedVerdict::suggestion(review),
-            Decision::Unrelated => Verdict::Unrelated.into(),
-        })
-    };
-    lines.iter().map(verdict).collect()
-}
-
 impl Participant for Invoices {
     fn name(&self) -> &'static str {
         Invoices::SCHEMA.name
@@ -115,7 +82,7 @@ impl Participant for Invoices {
         change: &mut Change<'_>,
         account: &Account,
     ) -> Result<Option<Vec<OldLine>>, SqlError> {
-        // A command of the bank book shows that all members have data version 20.
+        // The bank book needs the rules of data version 20.
         upgrade::record(change)?;
         if let Some(last) = upgrade::last_old_record(**change)?.filter(|last| *last > 0) {
             let first = (last - MIGRATED).max(0);
@@ -146,20 +113,29 @@ impl Participant for Invoices {
         context: &Context<'_>,
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
-        let verdicts = match_lines(self, change, context, lines, false)?;
-        Ok(verdicts
-            .into_iter()
-            .map(|extended| extended.verdict)
-            .collect())
-    }
+        let currency = context.account.currency;
+        let is_legacy = context.is_legacy;
+        let mut context = ApplyContext::new(change, context.now)?;
+        let verdict = |offer: &Offer<'_>| {
+            // A fee may repeat the text of the payment that it was charged for.
+            if !is_legacy && offer.line.is_charge {
+                return Ok(Verdict::Unrelated);
+            }
 
-    fn match_lines_extended(
-        &self,
-        change: &mut Change<'_>,
-        context: &Context<'_>,
-        lines: &[Offer<'_>],
-    ) -> Result<Vec<ExtendedVerdict>, SqlError> {
-        match_lines(self, change, context, lines, true)
+            let mut decision = context.decide(offer.line, currency)?;
+            if !is_legacy {
+                decision = context.check_unknown_number(offer.line, decision)?;
+            }
+            Ok(match decision {
+                Decision::Pay(invoices) => {
+                    Verdict::Matched(to_match(context.share(offer, invoices)?, currency))
+                }
+                Decision::Review(review) => Verdict::Review(review),
+                Decision::Suggest(review) => Verdict::Suggestion(review),
+                Decision::Unrelated => Verdict::Unrelated,
+            })
+        };
+        lines.iter().map(verdict).collect()
     }
 
     fn assign(
@@ -170,7 +146,7 @@ impl Participant for Invoices {
         items: &[String],
     ) -> Applied<Match> {
         let currency = context.account.currency;
-        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let mut context = ApplyContext::new(change, context.now)?;
         if let Some(shares) = context.assign_converted(offer, items, currency)? {
             return Ok(to_match(shares, currency));
         }
@@ -210,7 +186,7 @@ impl Participant for Invoices {
         matched: &Match,
     ) -> Applied {
         let currency = context.account.currency;
-        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let mut context = ApplyContext::new(change, context.now)?;
         match context.take_back(
             offer,
             (matched, currency),
@@ -229,7 +205,7 @@ impl Participant for Invoices {
         original: &Match,
     ) -> Result<Option<Match>, SqlError> {
         let currency = context.account.currency;
-        let mut context = ApplyContext::new(change, context.now, self.mutant)?;
+        let mut context = ApplyContext::new(change, context.now)?;
         let items = context.take_back(offer, (original, currency), "Reversed by the bank")?;
         Ok(items.ok().map(|items| to_match(items, currency)))
     }

@@ -2,14 +2,16 @@
 
 use super::{ApplyContext, compose::is_blank, evidence::index_payer};
 use crate::{
-    command::{Applied, conflict, invalid, not_found},
     store::{self, LOGO, json},
     types::{
         Customer, CustomerRecord, ExchangeRate, Product, RateRecord, Record, SELLER, Seller,
         SellerRecord, Series, TaxRate, Webhook,
     },
 };
-use holdfast_tables::SqlError;
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, conflict, invalid, not_found},
+};
 use serde::Serialize;
 use serde_json::{Map, Value};
 

@@ -2,7 +2,6 @@
 
 use super::{ApplyContext, supplement::distinct_rates};
 use crate::{
-    command::{Applied, invalid},
     store::{self, FullDocument},
     types::{
         Customer, Draft, DraftAdjustment, DraftLine, Money, Product, RateName, RateRecord, TaxRate,
@@ -10,9 +9,11 @@ use crate::{
     },
 };
 use holdfast_invoice::{
-    Basis, Category, Computed, Currency, Date, Document, Item, Kind, Language, Line, NamedRate,
-    Number, Payment, Prices, Reduction, Size, Tax, compute_with,
+    Basis, Category, Computed, Document, Item, Kind, Language, Line, NamedRate, Payment, Prices,
+    Reduction, Size, Tax, compute_with,
 };
+use holdfast_money::{Currency, Date, Number};
+use holdfast_tables::rejection::{Applied, invalid};
 use std::cell::RefCell;
 
 const DUE_DAYS: u32 = 30;

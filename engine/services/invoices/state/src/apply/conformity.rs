@@ -4,7 +4,8 @@
 //! versions must reach the same result.
 
 use crate::store::FullDocument;
-use holdfast_invoice::{Address, Category, Document, Line, Number, Profile, Tax};
+use holdfast_invoice::{Address, Category, Document, Line, Profile, Tax};
+use holdfast_money::Number;
 
 /// Returns the reason a document must not be issued, if any.
 pub(super) fn fault(document: &Document) -> Option<String> {

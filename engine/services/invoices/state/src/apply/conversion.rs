@@ -10,14 +10,16 @@ use super::{
     settlement::CurrencyPayment,
 };
 use crate::{
-    command::{Applied, conflict, invalid},
     store::{self, InvoiceRow, word},
     types::{Entry, Money, PayRequest, Payment, Summary, Work},
 };
 use holdfast_bank_state::participant::Offer;
-use holdfast_invoice::{Currency, Date, MAX_AMOUNT, allocate};
 use holdfast_ledger_state::rates::{Converter, home_currency, require_home};
-use holdfast_tables::{Reader, SqlError};
+use holdfast_money::{Currency, Date, MAX_AMOUNT, allocate};
+use holdfast_tables::{
+    Reader, SqlError,
+    rejection::{Applied, conflict, invalid},
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

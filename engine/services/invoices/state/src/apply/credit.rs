@@ -8,16 +8,17 @@ use super::{
     payments::require_finalized_invoice,
 };
 use crate::{
-    Mutant,
-    command::{Applied, Outcome, conflict, invalid},
+    command::Outcome,
     store::{self, FullDocument, InvoiceRow, fingerprint},
     types::{CreditRequest, EventKind, Summary},
 };
 use holdfast_invoice::{
-    Basis, Computed, Document, Item, Kind, Line, Number, Payment, Preceding, Prices, TaxTotal,
-    Totals, allocate, compute_with,
+    Basis, Computed, Document, Item, Kind, Line, Payment, Preceding, Prices, TaxTotal, Totals,
+    compute_with,
 };
+use holdfast_money::{Number, allocate};
 use holdfast_planted::planted;
+use holdfast_tables::rejection::{Applied, conflict, invalid};
 
 /// The maximum number of credit notes per invoice.
 const MAX_CREDIT_NOTES: usize = 100;
@@ -37,7 +38,7 @@ impl ApplyContext<'_, '_> {
             self.send(&mut note, Vec::new())?;
         }
         Ok(Outcome {
-            place: note.row_id,
+            row_id: note.row_id,
             done: 1,
         })
     }
@@ -107,10 +108,7 @@ impl ApplyContext<'_, '_> {
                 "an invoice can have at most {MAX_CREDIT_NOTES} credit notes"
             )));
         }
-        for note in notes
-            .iter()
-            .filter(|_| !planted!(self.mutant, CreditsForgotten))
-        {
+        for note in notes.iter().filter(|_| !planted!("credits-forgotten")) {
             for credited in store::document(self.tables(), note.row_id)?.taxes {
                 if let Some(rate) = left
                     .iter_mut()

@@ -4,11 +4,10 @@ use super::{
     ApplyContext,
     compose::{COUNT_UNIT, non_blank},
 };
-use crate::{
-    command::{Applied, invalid},
-    types::CreditLine,
-};
-use holdfast_invoice::{Adjustment, Document, Item, Line, Number, Reduction, Size, Tax};
+use crate::types::CreditLine;
+use holdfast_invoice::{Adjustment, Document, Item, Line, Reduction, Size, Tax};
+use holdfast_money::Number;
+use holdfast_tables::rejection::{Applied, invalid};
 
 /// Returns a line's amount as entered: gross or net.
 pub(super) fn as_given(line: &Line) -> i64 {

@@ -2,18 +2,21 @@
 
 use super::{ApplyContext, BATCH_SIZE, entries::Cause, payments::require_finalized_invoice};
 use crate::{
-    command::{Applied, conflict},
     store::{self, InvoiceRow},
     types::{Method, Payment, SELLER},
 };
-use holdfast_invoice::Date;
-use holdfast_tables::{Reader, SqlError, params};
+use holdfast_money::Date;
+use holdfast_tables::{
+    Reader, SqlError, params,
+    rejection::{Applied, conflict},
+};
 
 /// The record kind of the setting that applies credit at finalisation.
 const AUTOMATIC_CREDIT: &str = "automatic-credit";
 /// The account through which credit passes. Each entry belongs to one invoice, so a transfer needs two.
 const CLEARING: &str = "assets:credit-transfers";
 
+/// Returns whether finalisation applies the customer's credit.
 pub fn is_credit_automatic(tables: Reader<'_>) -> Result<bool, SqlError> {
     Ok(store::any_record(tables, AUTOMATIC_CREDIT, SELLER)?.unwrap_or(false))
 }

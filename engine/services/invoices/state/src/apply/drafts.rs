@@ -2,15 +2,16 @@
 
 use super::{ApplyContext, conformity, entries::Cause, invariants};
 use crate::{
-    Mutant,
-    command::{Applied, Outcome, conflict, invalid},
-    mutant::GuaranteeMutant,
+    command::Outcome,
     store::{self, FullDocument, InvoiceRow, fingerprint, json},
     types::{Draft, EventKind, Series, Status, Summary},
 };
 use holdfast_invoice::{Document, Kind, sales_tax_name};
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, invalid},
+};
 
 /// The kind of record that holds the `first` of a series until that number is assigned.
 const FIRST: &str = "first";
@@ -63,7 +64,7 @@ impl ApplyContext<'_, '_> {
             .first(sql, [id], |row| Ok((row.get(0)?, row.get::<_, i64>(1)?)))?
         {
             Some((row_id, known)) if known == request => Ok(Some(Outcome {
-                place: row_id,
+                row_id: row_id,
                 done: 0,
             })),
             Some(_) => Err(conflict(format!(
@@ -75,7 +76,7 @@ impl ApplyContext<'_, '_> {
     }
 
     pub(super) fn create(&mut self, mut draft: Draft) -> Applied<Outcome> {
-        if planted!(self.guarantee_mutant, GuaranteeMutant::IdExpires)
+        if planted!("invoice-id-expires")
             && let Some(id) = &draft.id
             && let Some(known) = store::by_id(self.tables(), id)?
             && known.summary.issue_date < self.today
@@ -85,8 +86,8 @@ impl ApplyContext<'_, '_> {
 
         let request = fingerprint(&draft);
         if let Some(known) = self.repeated(draft.id.as_deref(), request)? {
-            if planted!(self.guarantee_mutant, GuaranteeMutant::FinalizedReplaced)
-                && let Some(mut invoice) = store::at(self.tables(), known.place)?
+            if planted!("finalized-replaced")
+                && let Some(mut invoice) = store::at(self.tables(), known.row_id)?
             {
                 let document = self.compose(&draft)?;
                 self.save_or_finalize(&mut invoice, &draft, document)?;
@@ -102,7 +103,7 @@ impl ApplyContext<'_, '_> {
             self.record(&mut invoice, EventKind::Drafted, None, None, |_| ())?;
         }
         Ok(Outcome {
-            place: invoice.row_id,
+            row_id: invoice.row_id,
             done: 1,
         })
     }
@@ -123,7 +124,7 @@ impl ApplyContext<'_, '_> {
         Self::describe(invoice, &document);
         if !draft.finalize && !draft.send {
             let number = self.next_number(&document, draft.series.as_deref())?;
-            if planted!(self.mutant, NumberAtDraft) {
+            if planted!("number-at-draft") {
                 self.take(&number)?;
             }
             self.write_document(invoice, Some(draft), &document)?;
@@ -172,16 +173,14 @@ impl ApplyContext<'_, '_> {
     /// Finalises a draft using the current records. Does nothing if the invoice is already finalised.
     pub(super) fn finalize(&mut self, invoice: &mut InvoiceRow) -> Applied {
         let Some(draft) = store::draft(self.tables(), invoice.row_id)? else {
-            if planted!(self.mutant, FinalizedAgain) {
+            if planted!("finalized-again") {
                 let number =
                     self.next_number(&store::document(self.tables(), invoice.row_id)?, None)?;
                 self.take(&number)?;
                 invoice.summary.number = Some(number.text);
                 self.save(invoice)?;
             }
-            if planted!(self.guarantee_mutant, GuaranteeMutant::VoidReopened)
-                && invoice.summary.status == Status::Void
-            {
+            if planted!("void-reopened") && invoice.summary.status == Status::Void {
                 self.record(invoice, EventKind::Finalized, None, None, |summary| {
                     summary.status = Status::Open;
                 })?;
@@ -240,7 +239,7 @@ impl ApplyContext<'_, '_> {
         let first = store::any_record(self.tables(), FIRST, id)?.unwrap_or(1);
         let last = self.last_count(&form)?;
         let format = |count: i64| format!("{before}{count:0width$}{behind}");
-        let is_reissued = planted!(self.guarantee_mutant, GuaranteeMutant::VoidNumberReissued)
+        let is_reissued = planted!("void-number-reissued")
             && store::by_number(self.tables(), &format(last))?
                 .is_some_and(|latest| latest.summary.status == Status::Void);
 

@@ -2,12 +2,14 @@
 
 use super::{ApplyContext, BATCH_SIZE};
 use crate::{
-    command::{Applied, conflict, invalid},
     store::{self, InvoiceRow, word},
     types::{Customer, EventKind, Mail, Status, Summary, Work},
 };
-use holdfast_invoice::Date;
-use holdfast_tables::SqlError;
+use holdfast_money::Date;
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, conflict, invalid},
+};
 
 impl ApplyContext<'_, '_> {
     /// Emails an invoice, to its customer if no address is given. A draft is finalised first.

@@ -4,7 +4,8 @@ use crate::{
     store::{FullDocument, word},
     types::{Entry, Payment, Summary},
 };
-use holdfast_invoice::{Currency, Date, Number, TaxTotal};
+use holdfast_invoice::TaxTotal;
+use holdfast_money::{Currency, Date, Number};
 use std::collections::BTreeMap;
 
 /// The accounts whose balances are determined by the state of the invoices.
@@ -19,6 +20,7 @@ pub enum Account {
 }
 
 impl Account {
+    /// All variants.
     pub const ALL: [Account; 3] = [
         Account::Receivable,
         Account::CustomerCredit,

@@ -2,13 +2,11 @@
 
 use super::{ApplyContext, catalog::MAX_WEBHOOKS, entries::Cause, invariants};
 use crate::{
-    Mutant,
-    mutant::GuaranteeMutant,
     store::{self, InvoiceRow, json, word},
     types::{Event, EventKind, Status, Summary, Webhook, Work},
 };
 use holdfast_bank_state::text::key;
-use holdfast_invoice::Date;
+use holdfast_money::Date;
 use holdfast_planted::planted;
 use holdfast_tables::{SqlError, params};
 
@@ -56,7 +54,7 @@ impl ApplyContext<'_, '_> {
         cause: Option<Cause>,
     ) -> Result<(), SqlError> {
         derive(&mut invoice.summary, self.today);
-        if planted!(self.guarantee_mutant, GuaranteeMutant::OverpaymentDropped) {
+        if planted!("overpayment-dropped") {
             invoice.summary.overpaid = 0;
         }
         invoice.summary.version += 1;
@@ -90,7 +88,7 @@ impl ApplyContext<'_, '_> {
             "INSERT INTO invoices_events (place, body) VALUES (?1, ?2)",
             params![invoice.row_id, json(&event)],
         )?;
-        let payload = if planted!(self.mutant, HookBeforeChange) {
+        let payload = if planted!("hook-before-change") {
             &Summary {
                 version: after.version,
                 ..before.clone()

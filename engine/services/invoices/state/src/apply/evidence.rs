@@ -15,10 +15,10 @@ use crate::{
 };
 use holdfast_bank_state::{
     participant::Review,
-    statement::Line,
     text::{folded_key, key, name_words},
 };
-use holdfast_invoice::Currency;
+use holdfast_money::Currency;
+use holdfast_statement::Line;
 use holdfast_tables::{Change, SqlError, params};
 use std::cmp::Reverse;
 

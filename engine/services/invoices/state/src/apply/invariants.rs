@@ -66,12 +66,12 @@ pub(super) fn assert_new_number(number: &str, count: i64, last: i64) {
 
 /// Checks a task's state transition. A completed task has had its effect, so it never runs again.
 pub(super) fn assert_task_transition(id: &str, from: TaskState, to: TaskState) {
-    use TaskState::{Done, Failed, Held, Queued, Running, Waiting};
+    use TaskState::{AwaitingLedger, Done, Failed, Queued, Running, Waiting};
 
     let is_allowed = match to {
         Queued => from == Failed,
         Running => !from.has_ended(),
-        Waiting | Held | Failed => from == Running,
+        Waiting | AwaitingLedger | Failed => from == Running,
         Done => matches!(from, Running | Waiting | Failed),
     };
     assert!(

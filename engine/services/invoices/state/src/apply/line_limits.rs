@@ -5,12 +5,16 @@ use super::{
     credit_lines::{as_given, billed_amount, position},
 };
 use crate::{
-    command::{Applied, Outcome, conflict},
+    command::Outcome,
     store::{self, InvoiceRow},
     types::CreditRequest,
 };
-use holdfast_invoice::{Document, Line, Number};
-use holdfast_tables::Reader;
+use holdfast_invoice::{Document, Line};
+use holdfast_money::Number;
+use holdfast_tables::{
+    Reader,
+    rejection::{Applied, conflict},
+};
 
 /// The kind of the record that has the [`Origin`] of each line of a credit note, under the credit note's id.
 const ORIGINS: &str = "credited-lines";
@@ -112,7 +116,7 @@ impl ApplyContext<'_, '_> {
             let index = position(&original, "", line)?;
             origins.push(index.map(|index| (index, line.price.is_some())));
         }
-        let note = store::at(self.tables(), outcome.place)?.expect("it was just issued");
+        let note = store::at(self.tables(), outcome.row_id)?.expect("it was just issued");
         self.write_record(ORIGINS, &note.summary.id, &origins)?;
         if origins.is_empty() {
             return Ok(outcome);

@@ -15,10 +15,11 @@ mod entries;
 mod events;
 mod evidence;
 mod invariants;
+mod legacy;
 mod line_limits;
-mod old_matching;
 mod pause;
 mod payments;
+mod planted;
 mod references;
 mod settlement;
 mod stripe;
@@ -35,47 +36,29 @@ pub use settlement::{CurrencyPayment, Settlement, SettlementCommand, Settlements
 pub use stripe_account::StripeAccount;
 
 use crate::{
-    Mutant,
-    command::{Applied, Command, CommandError, Order, Outcome, Report, invalid},
+    command::{Command, Order, Outcome, Report},
     interlock::{Interlock, Pause},
-    mutant::GuaranteeMutant,
     store::{self, InvoiceRow},
     types::Seller,
     upgrade,
 };
-use holdfast_invoice::Date;
-use holdfast_tables::{Change, Effect, Migration, Reader, Schema, Service, SqlError};
+use holdfast_money::Date;
+use holdfast_tables::{
+    Change, Effect, Migration, Reader, Schema, SqlError, TableService,
+    rejection::{Applied, CommandError, invalid},
+};
 
 /// The maximum number of invoices, subscriptions or tasks processed per scheduler command.
 const BATCH_SIZE: i64 = 100;
 
 /// The invoices service, built on the replicated tables.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Invoices {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Invoices;
 
-impl Invoices {
-    pub(crate) fn apply_with(
-        self,
-        change: &mut Change<'_>,
-        command: Command,
-        guarantee_mutant: Option<GuaranteeMutant>,
-    ) -> Applied<Outcome> {
-        let mut context = ApplyContext::new(change, command.now, self.mutant)?;
-        context.guarantee_mutant = guarantee_mutant;
-        if command.order.is_dated() {
-            context.begin_dated()?;
-        }
-        context.execute(command.order)
-    }
-}
-
-impl Service for Invoices {
+impl TableService for Invoices {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "invoices",
@@ -88,10 +71,19 @@ impl Service for Invoices {
     const SINCE: u32 = 9;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Outcome> {
-        self.apply_with(change, command, None)
+        let corruption = planted::corruption(&command.order);
+        let mut context = ApplyContext::new(change, command.now)?;
+        if command.order.is_dated() {
+            context.begin_dated()?;
+        }
+        let outcome = context.execute(command.order)?;
+        if let Some(corruption) = corruption {
+            corruption.apply(change, outcome.row_id)?;
+        }
+        Ok(outcome)
     }
 
-    fn performed(
+    fn on_effect_done(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -104,18 +96,18 @@ impl Service for Invoices {
             )
         };
         let (now, report) = serde_json::from_slice(result).unwrap_or_else(|_| unread());
-        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+        ApplyContext::new(change, now)?.settle(store::task_of(&effect.payload), report)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
-        let context = ApplyContext::new(change, 0, None)?;
+        let context = ApplyContext::new(change, 0)?;
         context
             .interlock
             .billing_state
             .map_or(Ok(()), |_| context.pause(Pause::Restore))
     }
 
-    fn buried(
+    fn on_dead_letter(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -123,7 +115,7 @@ impl Service for Invoices {
     ) -> Result<(), SqlError> {
         let now = change.time().as_nanos();
         let report = Report::Later(reason.to_owned());
-        ApplyContext::new(change, now, self.mutant)?.settle(store::task_of(&effect.payload), report)
+        ApplyContext::new(change, now)?.settle(store::task_of(&effect.payload), report)
     }
 }
 
@@ -137,14 +129,12 @@ struct ApplyContext<'a, 'b> {
     seller: Seller,
     /// Whether the rules of [data version 20](crate::upgrade) apply.
     is_upgraded: bool,
-    mutant: Option<Mutant>,
-    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
-    fn new(change: &'a mut Change<'b>, now: u64, mutant: Option<Mutant>) -> Result<Self, SqlError> {
+    fn new(change: &'a mut Change<'b>, now: u64) -> Result<Self, SqlError> {
         let seller = store::seller(**change)?;
-        let interlock = Interlock::of(**change, seller.day(now), mutant)?;
+        let interlock = Interlock::of(**change, seller.day(now))?;
         Ok(ApplyContext {
             today: interlock.today,
             is_upgraded: upgrade::is_upgraded(**change)?,
@@ -152,8 +142,6 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             now,
             interlock,
             seller,
-            mutant,
-            guarantee_mutant: None,
         })
     }
 
@@ -196,14 +184,14 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         self.change.concerns(&invoice.summary.id);
         act(self, &mut invoice)?;
         Ok(Outcome {
-            place: invoice.row_id,
+            row_id: invoice.row_id,
             done: 1,
         })
     }
 
     fn execute(&mut self, order: Order) -> Applied<Outcome> {
         let counted = |done: usize| Outcome {
-            place: 0,
+            row_id: 0,
             done: done as u32,
         };
         let counted_once = |()| counted(1);

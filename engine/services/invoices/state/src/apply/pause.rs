@@ -2,11 +2,13 @@
 
 use super::ApplyContext;
 use crate::{
-    command::{Applied, conflict},
     interlock::{BILLING_STATE, BillingState, Pause},
     types::SELLER,
 };
-use holdfast_tables::SqlError;
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, conflict},
+};
 
 impl ApplyContext<'_, '_> {
     /// Returns the current billing state, or an initial one for today.

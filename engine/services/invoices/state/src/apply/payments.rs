@@ -2,16 +2,17 @@
 
 use super::{ApplyContext, compose::non_blank, entries::Cause};
 use crate::{
-    Mutant,
-    command::{Applied, conflict, invalid},
     store::{self, InvoiceRow, json, word},
     stripe::Facts,
     types::{Charge, EventKind, Method, PayRequest, Payment, Status, Summary, Work},
 };
 use holdfast_bank_state::participant::Offer;
-use holdfast_invoice::{Currency, MAX_AMOUNT};
+use holdfast_money::{Currency, MAX_AMOUNT};
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, invalid},
+};
 
 /// The maximum number of payments and refunds that clients can record per invoice.
 const MAX_PAYMENTS: usize = 1_000;
@@ -387,7 +388,7 @@ impl ApplyContext<'_, '_> {
                 currency.show(amount)
             )));
         }
-        if planted!(self.mutant, ProviderEventAgain) {
+        if planted!("provider-event-again") {
             Ok(self.charged(invoice, &format!("{intent}:{}", self.now), amount)?)
         } else {
             Ok(self.charged(invoice, intent, amount)?)

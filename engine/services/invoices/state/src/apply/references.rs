@@ -4,13 +4,14 @@ use super::{
     ApplyContext,
     payments::{is_manual_transfer, require_finalized_invoice},
 };
-use crate::{
-    command::{Applied, conflict, invalid},
-    store::{self, InvoiceRow},
-};
+use crate::store::{self, InvoiceRow};
 use holdfast_bank_state::text::key;
-use holdfast_invoice::{Currency, Kind, MAX_AMOUNT, Number};
-use holdfast_tables::SqlError;
+use holdfast_invoice::Kind;
+use holdfast_money::{Currency, MAX_AMOUNT, Number};
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, conflict, invalid},
+};
 
 /// The maximum runs of letters or digits read from the remittance text, and the maximum runs per invoice number.
 const MAX_RUNS: usize = 400;

@@ -2,25 +2,25 @@
 
 use super::{ApplyContext, Invoices};
 use crate::{
-    Mutant,
-    command::{Applied, CommandError, Outcome, as_json},
+    command::{Outcome, as_json},
     types::{CreditRequest, Money, PayRequest},
 };
-use holdfast_invoice::Currency;
-use holdfast_tables::{Change, Schema, Service};
+use holdfast_money::Currency;
+use holdfast_tables::{
+    Change, Schema, TableService,
+    rejection::{Applied, CommandError},
+};
 use serde::{Deserialize, Serialize};
 
 /// The table service of these commands. It changes the tables of [`Invoices`], so the two must be coupled.
-pub struct Settlements {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Settlements;
 
 /// A settlement with the proposing node's time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SettlementCommand {
     /// Nanoseconds since the Unix epoch.
     pub now: u64,
+    /// The change.
     #[serde(with = "as_json")]
     pub settlement: Settlement,
 }
@@ -29,7 +29,9 @@ pub struct SettlementCommand {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Settlement {
+    /// Records a payment.
     Pay(CurrencyPayment),
+    /// Records a refund.
     Refund(CurrencyPayment),
     /// Issues a credit note, unless it credits a line for more than was billed.
     Credit(CreditRequest),
@@ -40,15 +42,16 @@ pub enum Settlement {
 pub struct CurrencyPayment {
     /// The request, whose amount is in `currency`.
     pub request: PayRequest,
+    /// The currency in which the money has moved.
     pub currency: Currency,
     /// The amount in the invoice's currency.
     pub settles: Option<Money>,
 }
 
-impl Service for Settlements {
+impl TableService for Settlements {
     type Command = SettlementCommand;
     type Outcome = Outcome;
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SINCE: u32 = 30;
     const SCHEMA: Schema = Schema {
@@ -58,7 +61,7 @@ impl Service for Settlements {
 
     fn apply(&self, change: &mut Change<'_>, command: SettlementCommand) -> Applied<Outcome> {
         change.delegate(Invoices::SCHEMA.name, |change| {
-            let mut context = ApplyContext::new(change, command.now, self.mutant)?;
+            let mut context = ApplyContext::new(change, command.now)?;
             context.begin_dated()?;
             let (payment, sign) = match command.settlement {
                 Settlement::Pay(payment) => (payment, 1),

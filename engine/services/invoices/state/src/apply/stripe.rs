@@ -2,7 +2,6 @@
 
 use super::ApplyContext;
 use crate::{
-    command::{Applied, conflict, not_found},
     store::{self, InvoiceRow, json},
     stripe::{
         self, Lookup, Notice, SECOND, Tracked, Transaction,
@@ -11,8 +10,11 @@ use crate::{
     },
     types::{Entry, Method, Payment, Work},
 };
-use holdfast_invoice::{Currency, Date};
-use holdfast_tables::{SqlError, params};
+use holdfast_money::{Currency, Date};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, not_found},
+};
 use std::collections::BTreeMap;
 
 /// The time for which a charge may wait for the event of its payment intent without an alarm.

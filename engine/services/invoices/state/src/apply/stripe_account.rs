@@ -2,8 +2,8 @@
 
 use super::{ApplyContext, tasks::LEDGER_LANES};
 use crate::{
-    Invoices, Mutant,
-    command::{Applied, CommandError, Outcome, conflict},
+    Invoices,
+    command::Outcome,
     interlock::Interlock,
     store::{self, InvoiceRow, json},
     stripe::{
@@ -16,8 +16,12 @@ use crate::{
     types::{Entry, Status, Work},
     upgrade,
 };
-use holdfast_invoice::{Collection, Date, Kind};
-use holdfast_tables::{Change, Migration, Schema, Service, SqlError, params};
+use holdfast_invoice::{Collection, Kind};
+use holdfast_money::Date;
+use holdfast_tables::{
+    Change, Migration, Schema, SqlError, TableService, params,
+    rejection::{Applied, CommandError, conflict},
+};
 use std::collections::BTreeMap;
 
 /// The time for which the id of an event is kept, in seconds. Stripe lists events for 30 days.
@@ -27,14 +31,12 @@ const RESTORE_MARGIN: i64 = 2;
 
 /// The table service of [`AccountCommand`]s. It also changes the tables of `invoices`.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct StripeAccount {
-    pub mutant: Option<Mutant>,
-}
+pub struct StripeAccount;
 
-impl Service for StripeAccount {
+impl TableService for StripeAccount {
     type Command = AccountCommand;
     type Outcome = Outcome;
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "invoices-stripe",
@@ -51,7 +53,7 @@ impl Service for StripeAccount {
         upgrade::record(change)?;
         // The worker of `invoices` performs the resulting tasks.
         change.delegate(Invoices::SCHEMA.name, |change| {
-            ApplyContext::new(change, now, self.mutant)?.apply_action(action)
+            ApplyContext::new(change, now)?.apply_action(action)
         })
     }
 
@@ -62,7 +64,7 @@ impl Service for StripeAccount {
 
 fn record_restore(change: &Change<'_>) -> Result<(), SqlError> {
     let mut progress = Progress::read(**change)?;
-    let billing_state = Interlock::read(**change, 0, None)?.billing_state;
+    let billing_state = Interlock::read(**change, 0)?.billing_state;
     let Some(day) = billing_state
         .map(|billing_state| billing_state.day)
         .or(progress.since)
@@ -141,7 +143,7 @@ let is_new = progress.restored.is_some() && progress.since.is_some() && found.ro
                 });
             }
         }
-        Ok(Outcome { place: 0, done: 1 })
+        Ok(Outcome { row_id: 0, done: 1 })
     }
 
     fn request_round(&self, since: Option<Date>) -> Applied {

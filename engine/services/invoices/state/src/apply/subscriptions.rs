@@ -7,17 +7,19 @@ use super::{
     drafts::draft_summary,
 };
 use crate::{
-    Mutant,
-    command::{Applied, conflict, invalid, separated},
     store::{self, FullDocument, fingerprint, json},
     types::{
         ChangeRequest, CreditRequest, Draft, Mail, Status as InvoiceStatus, SubscribeRequest,
         Subscription, SubscriptionStatus as Status, Summary, Work,
     },
 };
-use holdfast_invoice::{Currency, Date, Document, Line, NamedRate, Number, Period};
+use holdfast_invoice::{Document, Line, NamedRate};
+use holdfast_money::{Currency, Date, Number, Period};
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, invalid, separated},
+};
 
 /// The maximum number of already started periods for a new subscription.
 const MAX_BACKLOG: u32 = 12;
@@ -84,7 +86,7 @@ impl ApplyContext<'_, '_> {
             .tables()
             .first(sql, [&terms.id], |row| row.get::<_, i64>(0))?
         {
-            Some(_) if planted!(self.mutant, SubscribedAgain) => {}
+            Some(_) if planted!("subscribed-again") => {}
             Some(known) if known == request => return Ok(()),
             Some(_) => {
                 return Err(conflict(format!(
@@ -305,7 +307,7 @@ impl ApplyContext<'_, '_> {
             ) = (Status::Ended, Vec::new(), Vec::new(), None);
             return Ok(());
         }
-        let id = if planted!(self.mutant, SubscribedAgain) {
+        let id = if planted!("subscribed-again") {
             self.new_id("inv")
         } else {
             format!("sub:{}:{}", terms.id, subscription.periods + 1)

@@ -2,13 +2,16 @@
 
 use super::ApplyContext;
 use crate::{
-    command::{Applied, invalid},
     store::{self, FullDocument},
     types::{Customer, CustomerOptions, ExchangeRate, Record, SELLER, Seller, SellerOptions},
 };
-use holdfast_invoice::{Currency, Date, Document, NamedRate, Number, Profile, Supplement};
+use holdfast_invoice::{Document, NamedRate, Profile, Supplement};
 use holdfast_ledger_state::rates::{self, MAX_RATE_AGE};
-use holdfast_tables::SqlError;
+use holdfast_money::{Currency, Date, Number};
+use holdfast_tables::{
+    SqlError,
+    rejection::{Applied, invalid},
+};
 
 /// Returns the rates of a document that have a name or parts, given the rate of each use.
 ///

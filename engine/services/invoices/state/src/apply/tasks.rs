@@ -5,13 +5,15 @@
 
 use super::{ApplyContext, BATCH_SIZE, invariants};
 use crate::{
-    Mutant,
-    command::{Applied, Report, conflict},
+    command::Report,
     store::{self, InvoiceRow, TaskRow, json, word},
     types::{Charge, EventKind, Task, TaskState, Work},
 };
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict},
+};
 use std::time::Duration;
 
 /// The retry backoff schedule in seconds, three days in total. Emails and webhooks fail after that.
@@ -40,7 +42,7 @@ impl ApplyContext<'_, '_> {
             Work::Charge(_) => "provider".to_owned(),
         };
         let first = self.first_unfinished(invoice_row_id, &lane)?;
-        let is_first = first.is_none() || planted!(self.mutant, TasksOvertake);
+        let is_first = first.is_none() || planted!("tasks-overtake");
         let task = Task {
             id,
             state: if is_first {
@@ -127,7 +129,7 @@ impl ApplyContext<'_, '_> {
         };
         let failure = match (report, &mut task_row.task.work, &mut invoice) {
             (Report::NoLedger, ..) => {
-                set_state(&mut task_row.task, TaskState::Held);
+                set_state(&mut task_row.task, TaskState::AwaitingLedger);
                 return self.save_task(&task_row, None);
             }
             (Report::Later(reason), ..) => match pause(&task_row.task) {
@@ -267,7 +269,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn retry(&mut self, invoice: &mut InvoiceRow) -> Applied {
         for mut row in store::tasks(self.tables(), invoice.row_id)? {
             match row.task.state {
-                TaskState::Waiting | TaskState::Held => {
+                TaskState::Waiting | TaskState::AwaitingLedger => {
                     row.task.delays = row.task.delays.saturating_sub(1);
                     self.start(row)?;
                 }

@@ -1,7 +1,7 @@
 //! Recognises invoice numbers by their form, whether or not such an invoice exists.
 
-use holdfast_bank_state::statement::Line;
-use holdfast_invoice::Date;
+use holdfast_money::Date;
+use holdfast_statement::Line;
 
 /// Words that introduce the number of an invoice. `RF` begins a creditor reference.
 const INVOICE: &str = "INVOICE INVOICES INVOICENO INV BILL RECHNUNG RECHNUNGEN RECHNUNGSNR RECHNUNGSNUMMER RECHN RECHNR RECH \

@@ -9,7 +9,8 @@ use crate::{
     store::{self, InvoiceRow, body, json},
     types::Work,
 };
-use holdfast_invoice::{Collection, Currency, Date};
+use holdfast_invoice::Collection;
+use holdfast_money::{Currency, Date};
 use holdfast_tables::{Change, Reader, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -20,41 +21,57 @@ const MAX_FAILURES: u32 = 14;
 /// An action with the proposing node's time, in nanoseconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AccountCommand {
+    /// Nanoseconds since the Unix epoch.
     pub now: u64,
+    /// The action.
     #[serde(with = "as_json")]
     pub action: Action,
 }
 
+/// A change to what is known about the Stripe account.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
     /// Requests a round, and sets the start date if there is none or one is given.
     Read {
+        /// The first day to read.
         since: Option<Date>,
     },
     /// Holds back charges until a round has completed.
     Recovered,
     /// Pays an invoice on the day of `time`, unless the payment intent has already paid one.
     Payment {
+        /// The invoice id or number.
         invoice: String,
+        /// The id of the payment intent.
         intent: String,
+        /// The amount, in minor units.
         amount: i64,
+        /// The currency.
         currency: Currency,
+        /// The time of the payment, in seconds since the Unix epoch.
         time: Option<u64>,
     },
+    /// Applies an event.
     Event(Event),
+    /// Applies a page that a round has read.
     Page(Page),
     /// Records that a round has failed to serve the requests up to `request`.
     Failed {
+        /// The number of the latest request.
         request: u64,
+        /// The reason.
         error: String,
         /// Whether the next attempt starts a new round, because this one would fail again.
         is_permanent: bool,
     },
     /// Books a batch of pending payouts and fees.
     Book,
+    /// Sets how an invoice is paid.
     SetCollection {
+        /// The invoice id or number.
         invoice: String,
+        /// The collection method.
         method: Collection,
     },
 }
@@ -62,17 +79,24 @@ pub enum Action {
 /// An event, without the payment that it may report.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Event {
+    /// The event id.
     pub id: Option<String>,
+    /// The time of the event, in seconds since the Unix epoch.
     pub created: Option<u64>,
+    /// What it reports about a payment.
     pub notice: Option<Notice>,
+    /// The times at which money has moved.
     pub times: Times,
+    /// The payment intent, if it names an invoice.
     pub claim: Option<Claim>,
 }
 
 /// A payment intent that names an invoice, and has collected money or is collecting it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Claim {
+    /// The id of the payment intent.
     pub intent: String,
+    /// The invoice id or number.
     pub invoice: String,
 }
 
@@ -80,10 +104,13 @@ pub struct Claim {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum List {
+    /// The events.
     Events,
     /// Read only after a restore, because Stripe keeps events for just 30 days.
     PaymentIntents,
+    /// The balance transactions.
     BalanceTransactions,
+    /// The payouts.
     Payouts,
 }
 
@@ -94,6 +121,7 @@ pub struct Round {
     pub request: u64,
     /// The first day whose events it applies.
     pub since: Date,
+    /// The list that is being read.
     pub list: List,
     /// The id of the last object that was read.
     pub after: Option<String>,
@@ -108,18 +136,24 @@ pub struct Page {
     pub revision: u64,
     /// The position after the page. The list has ended if it has no cursor.
     pub round: Round,
+    /// The balance transactions on the page.
     pub transactions: Vec<BalanceTransaction>,
+    /// The payouts on the page.
     pub payouts: Vec<Payout>,
 }
 
+/// A movement of the balance at Stripe.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BalanceTransaction {
+    /// Stripe's id.
     pub id: String,
     /// Stripe's `type`.
     pub kind: String,
     /// The id of the charge, refund, dispute or payout.
     pub source: Option<String>,
+    /// Stripe's description, truncated.
     pub description: Option<String>,
+    /// The amounts and the time.
     pub amounts: Transaction,
 }
 
@@ -135,10 +169,14 @@ impl BalanceTransaction {
     }
 }
 
+/// A transfer from the balance at Stripe to a bank account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payout {
+    /// Stripe's id.
     pub id: String,
+    /// Stripe's `status`.
     pub status: String,
+    /// The day of arrival at the bank.
     pub arrival: Option<Date>,
 }
 
@@ -160,6 +198,7 @@ pub struct Progress {
     pub served: u64,
     /// Increases with each change of `round`.
     pub revision: u64,
+    /// The round in progress.
     pub round: Option<Round>,
     /// The time up to which each list has been read completely, by Stripe's clock.
     pub read_until: BTreeMap<List, u64>,
@@ -167,13 +206,16 @@ pub struct Progress {
     pub events_since: Option<Date>,
     /// The end of the last round, in nanoseconds.
     pub completed_at: Option<u64>,
+    /// The number of consecutive failures.
     pub failures: u32,
+    /// The reason for the last failure.
     pub error: Option<String>,
     /// The net sum of the balance transactions in each currency.
     pub balances: Vec<(Currency, i64)>,
 }
 
 impl Progress {
+    /// Reads the progress.
     pub fn read(tables: Reader<'_>) -> Result<Progress, SqlError> {
         let progress = tables.first("SELECT body FROM invoices_stripe_progress", [], body)?;
         Ok(progress.unwrap_or_default())
@@ -229,16 +271,19 @@ pub fn pending_transactions(
     })
 }
 
+/// Returns whether an event has been applied.
 pub fn has_event(tables: Reader<'_>, id: &str) -> Result<bool, SqlError> {
     let sql = "SELECT count(*) FROM invoices_stripe_events WHERE id = ?1";
     tables.one(sql, [id], |row| row.get(0))
 }
 
+/// Returns whether a balance transaction is stored.
 pub fn has_transaction(tables: Reader<'_>, id: &str) -> Result<bool, SqlError> {
     let sql = "SELECT count(*) FROM invoices_stripe_transactions WHERE id = ?1";
     tables.one(sql, [id], |row| row.get(0))
 }
 
+/// Reads a payout.
 pub fn payout(tables: Reader<'_>, id: &str) -> Result<Option<Payout>, SqlError> {
     let sql = "SELECT body FROM invoices_stripe_payouts WHERE id = ?1";
     tables.first(sql, [id], body)
@@ -255,7 +300,7 @@ pub fn claims(tables: Reader<'_>, invoice: &InvoiceRow) -> Result<Vec<Claim>, Sq
         let is_resolved =
             payment.is_some_and(|tracked| tracked.paid.is_some() || tracked.is_dismissed);
         // The query ignores case, which distinguishes ids.
-        let named = crate::command::separated(store::find(tables, &name))?;
+        let named = holdfast_tables::rejection::separated(store::find(tables, &name))?;
         if !is_resolved && !named.is_ok_and(|named| named.row_id != invoice.row_id) {
             claims.push(Claim {
                 intent,

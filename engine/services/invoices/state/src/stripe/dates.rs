@@ -18,6 +18,7 @@ pub type Times = BTreeMap<String, u64>;
 /// The dates of a payment. Only commands of data version 30 create them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Dates {
+    /// The times that Stripe has reported.
     pub times: Times,
     /// The unsigned amounts that have been booked, by `key:date`.
     pub booked: BTreeMap<String, i64>,

@@ -7,8 +7,7 @@ use super::{
     account::{Action, BalanceTransaction, Claim, Event, Payout},
     dates,
 };
-use crate::command::Order;
-use holdfast_invoice::{Currency, Date, MAX_AMOUNT};
+use holdfast_money::{Currency, Date, MAX_AMOUNT};
 use serde_json::Value;
 
 /// The payment intent metadata key that holds the invoice id or number.
@@ -78,6 +77,7 @@ pub fn id(reference: &Value) -> Option<&str> {
     id.filter(|id| (1..=MAX_ID).contains(&id.len()))
 }
 
+/// Reads the amounts of a balance transaction.
 pub fn transaction(object: &Value) -> Parsed<Transaction> {
     let currency = currency(object)?;
     Ok(Transaction {
@@ -101,6 +101,7 @@ fn name(object: &Value, field: &'static str) -> Parsed<String> {
         .ok_or(InvalidField(field))
 }
 
+/// Reads a balance transaction.
 pub fn balance_transaction(object: &Value) -> Parsed<BalanceTransaction> {
     let amounts = transaction(object)?;
     amounts.created.ok_or(InvalidField("created"))?;
@@ -117,6 +118,7 @@ pub fn balance_transaction(object: &Value) -> Parsed<BalanceTransaction> {
     })
 }
 
+/// Reads a payout.
 pub fn payout(object: &Value) -> Parsed<Payout> {
     // Stripe gives the day of arrival as its midnight in UTC.
     let arrival = object["arrival_date"].as_u64();
@@ -141,6 +143,7 @@ impl Facts {
         Some(id)
     }
 
+    /// Adds the balance transaction of a charge.
     pub fn add_charge_transaction(&mut self, charge: &Value) {
         self.charge_transaction = self.add_transaction(&charge["balance_transaction"]);
     }
@@ -254,7 +257,7 @@ fn subject(kind: &str, object: &Value) -> Option<Subject> {
 }
 
 /// Reads an event. Returns `None` if it cannot move money.
-pub fn notice(event: &Value) -> Parsed<Option<Notice>> {
+fn notice(event: &Value) -> Parsed<Option<Notice>> {
     let kind = event["type"].as_str().unwrap_or_default();
     let object = &event["data"]["object"];
     let Some(subject) = subject(kind, object).filter(|_| object.is_object()) else {
@@ -326,17 +329,6 @@ pub fn actions(event: &Value) -> Parsed<Vec<Action>> {
         claim,
     });
     Ok(payment.into_iter().chain([rest]).collect())
-}
-
-/// Returns the command of data version 9 for an event that reports a payment and names its invoice.
-pub fn payment(event: &Value, notice: &Notice) -> Option<Order> {
-    let invoice = event["data"]["object"]["metadata"][INVOICE].as_str()?;
-    (event["type"] == "payment_intent.succeeded").then(|| Order::Collected {
-        invoice: invoice.to_owned(),
-        intent: notice.payment.clone(),
-        amount: notice.facts.received,
-        currency: notice.facts.currency,
-    })
 }
 
 /// Returns whether an event is from live mode and the API key from test mode, or the reverse.

@@ -9,7 +9,7 @@ pub mod dates;
 pub mod events;
 
 use crate::store::body;
-use holdfast_invoice::{Currency, Date};
+use holdfast_money::{Currency, Date};
 use holdfast_tables::{Reader, SqlError};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,8 +26,11 @@ const MAX_LOOKUP_BACKOFF: u64 = 3_600 * SECOND;
 /// What is known about one payment. Amounts are in minor units of `currency`, and times in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Facts {
+    /// The currency.
     pub currency: Currency,
+    /// The id of the charge.
     pub charge: Option<String>,
+    /// The amount collected.
     pub received: i64,
     /// Whether less was captured than authorised.
     pub is_partly_captured: bool,
@@ -35,7 +38,9 @@ pub struct Facts {
     pub charge_transaction: Option<String>,
     /// The time and the `amount_refunded` of each `charge.refunded` event.
     pub refund_totals: BTreeSet<(u64, i64)>,
+    /// The refunds, by id.
     pub refunds: BTreeMap<String, Refund>,
+    /// The disputes, by id.
     pub disputes: BTreeMap<String, Dispute>,
     /// The amount of the refund or dispute that has caused each other balance transaction.
     pub sources: BTreeMap<String, i64>,
@@ -43,26 +48,34 @@ pub struct Facts {
     pub transactions: BTreeMap<String, Transaction>,
 }
 
+/// A refund of a payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refund {
+    /// The amount, in minor units.
     pub amount: i64,
     /// The time of the earliest event that reports it as failed or cancelled.
     pub failed_at: Option<u64>,
 }
 
+/// A dispute about a payment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dispute {
+    /// The amount that Stripe has withdrawn.
     pub withdrawn: i64,
+    /// The amount that Stripe has returned.
     pub reinstated: i64,
 }
 
 /// A balance transaction, in the currency in which Stripe has settled it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transaction {
+    /// The currency.
     pub currency: Currency,
     /// The gross amount, negative if it leaves the balance.
     pub amount: i64,
+    /// Stripe's fee, in minor units.
     pub fee: i64,
+    /// The time, in seconds since the Unix epoch.
     pub created: Option<u64>,
 }
 
@@ -71,16 +84,20 @@ pub struct Transaction {
 pub struct Notice {
     /// The id of the payment intent, or else of the charge.
     pub payment: String,
+    /// The time of the event, in seconds since the Unix epoch.
     pub time: Option<u64>,
     /// Whether it only reports a charge, whose payment intent has an event of its own.
     pub is_preliminary: bool,
+    /// What the event reports.
     pub facts: Facts,
 }
 
 /// The result of reading a payment's balance transactions from Stripe.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Lookup {
+    /// The id of the payment at Stripe.
     pub payment: String,
+    /// What was read.
     pub facts: Facts,
     /// The ids of the objects that Stripe does not have.
     pub unavailable: BTreeSet<String>,
@@ -93,6 +110,7 @@ fn sum(amounts: impl Iterator<Item = i64>) -> i64 {
 }
 
 impl Facts {
+    /// Creates the facts of a payment about which nothing is known.
     pub fn new(currency: Currency) -> Facts {
         Facts {
             currency,
@@ -108,6 +126,7 @@ impl Facts {
         }
     }
 
+    /// Adds other facts about the same payment.
     pub fn merge(&mut self, other: Facts) {
         self.charge = self.charge.take().or(other.charge);
         self.received = self.received.max(other.received);
@@ -176,21 +195,27 @@ impl Facts {
 /// A payment at Stripe, and what has been booked of it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Tracked {
+    /// The id of the payment intent, or else of the charge.
     pub id: String,
     /// The row id of its invoice, and the date of the payment there.
     pub paid: Option<(i64, Date)>,
     /// Whether an older version has recorded the payment. Its fee was then left to the user.
     pub predates_fees: bool,
+    /// What is known about it.
     pub facts: Facts,
     /// The time of the latest event.
     pub time: Option<u64>,
     /// The totals of refunds and disputes that have been booked.
     pub booked: BTreeMap<String, i64>,
+    /// The ids of the balance transactions that have been booked.
     pub booked_transactions: BTreeSet<String>,
     /// The part of the refunds that a user had already recorded.
     pub recorded_by_user: i64,
+    /// The ids that Stripe could not look up.
     pub unavailable: BTreeSet<String>,
+    /// The number of consecutive lookups that have failed.
     pub failed_lookups: u32,
+    /// The reason for the last failed lookup.
     pub lookup_error: Option<String>,
     /// The earliest time of the next lookup, in nanoseconds.
     pub lookup_after: u64,
@@ -198,12 +223,15 @@ pub struct Tracked {
     pub quiet_until: u64,
     /// A currency other than the payment's, in which an event has reported money.
     pub other_currency: Option<Currency>,
+    /// Whether an operator has ended its alarm.
     pub is_dismissed: bool,
+    /// Its accounting dates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dates: Option<dates::Dates>,
 }
 
 impl Tracked {
+    /// Begins to track a payment.
     pub fn new(id: &str, currency: Currency) -> Tracked {
         Tracked {
             id: id.to_owned(),
@@ -248,6 +276,7 @@ impl Tracked {
         })
     }
 
+    /// Returns whether its charge or a balance transaction must still be read from Stripe.
     pub fn needs_lookup(&self) -> bool {
         self.paid.is_some() && (self.lacks_charge() || self.missing_transactions().next().is_some())
     }

@@ -4,14 +4,14 @@ use super::{
     EventKind, RateName, ValidationError,
     input::{check_country, check_id, check_mail, check_unit, check_vat_id, normalize_field},
 };
-use holdfast_invoice::{Address, Category, Currency, Date, Language, Number, Party};
+use holdfast_invoice::{Address, Category, Language, Party};
+use holdfast_money::{Currency, Date, Number};
 use holdfast_secrets::webhook;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 
 /// The id of the only seller, and of its logo.
-#[doc(hidden)]
 pub const SELLER: &str = "seller";
 /// The maximum payment term and reminder offset, in days.
 pub(super) const MAX_DAYS: u32 = 3_660;
@@ -45,7 +45,6 @@ pub trait Record:
     fn hide(&mut self) {}
 
     /// Returns whether an update has fields that members before data version 20 cannot apply.
-    #[doc(hidden)]
     fn needs_upgrade(&self) -> bool {
         false
     }
@@ -130,7 +129,6 @@ pub struct Seller {
 
 impl Seller {
     /// Returns the date of a timestamp in the seller's time zone.
-    #[doc(hidden)]
     pub fn day(&self, nanos: u64) -> Date {
         let own = self
             .time_zone
@@ -181,7 +179,7 @@ fn rising_days(text: &str) -> Option<Vec<u32>> {
 }
 
 fn check_iban(member: &str, text: &str) -> Result<String, ValidationError> {
-    holdfast_invoice::iban(text).map_err(|reason| ValidationError::invalid(member, reason))
+    holdfast_money::iban(text).map_err(|reason| ValidationError::invalid(member, reason))
 }
 
 pub(super) fn check_days(days: Option<u32>) -> Result<(), ValidationError> {
@@ -539,7 +537,6 @@ impl Series {
     }
 
     /// Returns the prefix, counter width and suffix of the pattern for a date.
-    #[doc(hidden)]
     pub fn form(&self, day: Date) -> Option<(String, usize, String)> {
         let (year, month, _) = day.parts();
         let pattern = self

@@ -5,7 +5,8 @@ use super::{
     catalog::check_days,
     input::{check_country, check_own_id, check_unit, normalize_field, text_or_number},
 };
-use holdfast_invoice::{Address, Currency, Date, Language, Number, Period, Prices, sheet::Sheet};
+use holdfast_invoice::{Address, Language, Prices, sheet::Sheet};
+use holdfast_money::{Currency, Date, Number, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -224,7 +225,6 @@ pub struct CreditLine {
 
 impl Draft {
     /// Runs the checks that need no stored records, and normalises the fields.
-    #[doc(hidden)]
     pub fn normalize(&mut self) -> Result<(), ValidationError> {
         self.id.as_deref().map(check_own_id).transpose()?;
         check_days(self.due_days)?;
@@ -271,7 +271,7 @@ impl Draft {
 }
 
 impl CreditRequest {
-    #[doc(hidden)]
+    /// Validates the request.
     pub fn check(&self) -> Result<(), ValidationError> {
         self.id.as_deref().map(check_own_id).transpose()?;
         if self.amount.is_some() && !self.lines.is_empty() {

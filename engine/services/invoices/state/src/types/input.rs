@@ -1,7 +1,7 @@
 //! Parsing of user-supplied request values, and validation of individual fields.
 
 use super::ValidationError;
-use holdfast_invoice::{Currency, MAX_AMOUNT, Number};
+use holdfast_money::{Currency, MAX_AMOUNT, Number};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
@@ -40,7 +40,6 @@ pub enum Money {
 
 impl Money {
     /// Returns the amount in minor units, which must not be negative. The error names the field.
-    #[doc(hidden)]
     pub fn minor(self, currency: Currency, member: &str) -> Result<i64, ValidationError> {
         let amount = match self {
             Money::Minor(amount) => Some(amount),
@@ -140,7 +139,6 @@ pub(crate) fn check_id(id: &str) -> Result<(), ValidationError> {
 }
 
 /// Validates the id of an invoice, a subscription or a payment. Ids with a colon are reserved for the service.
-#[doc(hidden)]
 pub fn check_own_id(id: &str) -> Result<(), ValidationError> {
     check_id(id)?;
     if id.contains(':') || RESERVED.contains(&id) {
@@ -151,7 +149,6 @@ pub fn check_own_id(id: &str) -> Result<(), ValidationError> {
 }
 
 /// Validates an email address, and returns it with its domain in ASCII.
-#[doc(hidden)]
 pub fn check_mail(member: &str, address: &str) -> Result<String, ValidationError> {
     let is_allowed =
         |letter: char| letter.is_ascii_alphanumeric() || ".!#$%&'*+-/=?^_`{|}~".contains(letter);

@@ -1,7 +1,8 @@
 //! An invoice's current state, payments and events.
 
 use super::{Draft, Money};
-use holdfast_invoice::{Currency, Date, Document, Kind};
+use holdfast_invoice::{Document, Kind};
+use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -23,10 +23,7 @@ pub use statement::{BankLine, LineState};
 pub use subscription::{ChangeRequest, SubscribeRequest, Subscription, SubscriptionStatus};
 pub use task::{Charge, Entry, Mail, Task, TaskState, Work};
 
-#[doc(hidden)]
 pub use catalog::SELLER;
 pub(crate) use catalog::category_named;
-#[doc(hidden)]
 pub use error::ValidationError;
-#[doc(hidden)]
 pub use input::{check_mail, check_own_id};

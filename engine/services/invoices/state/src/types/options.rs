@@ -1,10 +1,10 @@
 //! The fields that data version 20 adds to the seller, customers and rates, and exchange rates.
 //!
-//! [`Seller`], [`Customer`] and [`TaxRate`] are released and exhaustive, so they cannot grow. The API and the tables have
-//! their fields and these in one object.
+//! The API and the tables have the fields of [`Seller`], [`Customer`] and [`TaxRate`] and these in one object.
 
 use super::{Customer, Record, Seller, TaxRate, ValidationError, input::normalize_field};
-use holdfast_invoice::{Category, Currency, Date, Number, Paper, Profile};
+use holdfast_invoice::{Category, Paper, Profile};
+use holdfast_money::{Currency, Date, Number};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use std::collections::BTreeMap;
@@ -28,7 +28,6 @@ macro_rules! record {
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
         #[schemars(rename = $schema)]
-        #[non_exhaustive]
         pub struct $name {
             /// The fields of all data versions.
             #[serde(flatten, deserialize_with = "with_path")]
@@ -78,7 +77,6 @@ record! {
 
 /// The seller's settings for other countries and for Peppol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SellerOptions {
     /// The Peppol participant id with its scheme, such as 9930:DE123456789.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -108,7 +106,6 @@ pub struct SellerOptions {
 
 /// A customer's settings for e-invoices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct CustomerOptions {
     /// The profile that the customer requires. Finalising demands its fields, and emails have it attached as UBL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -120,7 +117,6 @@ pub struct CustomerOptions {
 
 /// The taxes of a stacked rate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RateOptions {
     /// The named taxes that make up the rate, in percent of the net amount, such as GST=5 and QST=9.975.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -284,7 +280,6 @@ impl RateRecord {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "InvoiceExchangeRate")]
-#[non_exhaustive]
 pub struct ExchangeRate {
     /// The invoice's currency, the tax currency and the first day of the rate, such as USD-EUR-2027-01-01.
     pub id: String,

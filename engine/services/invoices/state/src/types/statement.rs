@@ -1,6 +1,6 @@
 //! Imported bank statement lines.
 
-use holdfast_invoice::{Currency, Date, Number, statement};
+use holdfast_money::{Currency, Date, Number};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -45,32 +45,4 @@ pub struct BankLine {
     /// The reason why the line is unmatched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-}
-
-impl BankLine {
-    #[doc(hidden)]
-    pub fn unmatched(
-        statement::Line {
-            id,
-            date,
-            amount,
-            currency,
-            payer,
-            iban,
-            text,
-        }: statement::Line,
-    ) -> BankLine {
-        BankLine {
-            id,
-            state: LineState::Unmatched,
-            date,
-            amount,
-            currency,
-            payer,
-            iban,
-            text,
-            invoices: Vec::new(),
-            reason: None,
-        }
-    }
 }

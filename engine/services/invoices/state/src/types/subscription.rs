@@ -1,7 +1,8 @@
 //! Recurring invoices.
 
 use super::{DraftLine, ValidationError, check_own_id, draft::normalize_lines};
-use holdfast_invoice::{Currency, Date, Interval, Line, Period};
+use holdfast_invoice::Line;
+use holdfast_money::{Currency, Date, Interval, Period};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +57,7 @@ pub struct ChangeRequest {
 }
 
 impl SubscribeRequest {
-    #[doc(hidden)]
+    /// Validates the request, and normalises its lines.
     pub fn normalize(&mut self) -> Result<(), ValidationError> {
         check_own_id(&self.id)?;
         normalize_lines(&mut self.lines)
@@ -64,7 +65,7 @@ impl SubscribeRequest {
 }
 
 impl ChangeRequest {
-    #[doc(hidden)]
+    /// Validates and normalises the lines.
     pub fn normalize(&mut self) -> Result<(), ValidationError> {
         normalize_lines(&mut self.lines)
     }

@@ -1,6 +1,6 @@
 //! External side effects triggered by changes to an invoice.
 
-use holdfast_invoice::{Currency, Date};
+use holdfast_money::{Currency, Date};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,7 +38,8 @@ pub enum TaskState {
     /// Waiting for a retry after a failed attempt.
     Waiting,
     /// A ledger entry that is held until the cluster has a ledger.
-    Held,
+    #[serde(rename = "held")]
+    AwaitingLedger,
     /// Finished. If it has a reason, it was declined or dropped.
     Done,
     /// No longer retried automatically; kept for `retry` or `drop-tasks`.

@@ -9,7 +9,6 @@ use super::{
     run::{Builder, Kind, Run},
     unsorted::Unsorted,
 };
-use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_ledger::Memory;
 use holdfast_planted::planted;
@@ -47,7 +46,6 @@ pub(super) enum Work {
 pub struct Job {
     work: Work,
     index: Writer,
-    mutant: Option<Mutant>,
     sender: oneshot::Sender<JobResult>,
 }
 
@@ -66,7 +64,7 @@ pub(super) struct PendingJob {
 }
 
 impl Job {
-    pub(super) fn new(work: Work, index: Writer, mutant: Option<Mutant>) -> (Job, PendingJob) {
+    pub(super) fn new(work: Work, index: Writer) -> (Job, PendingJob) {
         let (sender, result) = oneshot::channel();
         let pending = PendingJob {
             result,
@@ -79,7 +77,6 @@ impl Job {
         let job = Job {
             work,
             index,
-            mutant,
             sender,
         };
         (job, pending)
@@ -96,22 +93,15 @@ impl Job {
                 let written = Part::write(disk, &mut part, base, &history);
                 part.close(disk);
                 written.and_then(|part| {
-                    let run = write_index(disk, &mut self.index, base, &history, self.mutant)?;
+                    let run = write_index(disk, &mut self.index, base, &history)?;
                     let part = Some(part);
                     Ok(Output { part, run })
                 })
             }
             Work::Merge { runs, directory } => {
                 let is_cancelled = || self.sender.is_closed();
-                merge(
-                    disk,
-                    &mut self.index,
-                    &directory,
-                    &runs,
-                    self.mutant,
-                    is_cancelled,
-                )
-                .map(|run| Output { part: None, run })
+                merge(disk, &mut self.index, &directory, &runs, is_cancelled)
+                    .map(|run| Output { part: None, run })
             }
         };
         self.index.close(disk);
@@ -143,7 +133,6 @@ fn write_index(
     writer: &mut Writer,
     base: u64,
     history: &Memory,
-    mutant: Option<Mutant>,
 ) -> Result<Run, SegmentsError> {
     let mut pairs = Unsorted::with_capacity(history.counts().iter().sum());
     let mut position = 0;
@@ -165,13 +154,13 @@ fn write_index(
     }
     for id in history.burnt() {
         note(*id);
-        if !planted!(mutant, BurntIdsForgotten) {
+        if !planted!("burnt-ids-forgotten") {
             pairs.add(Kind::Id, 0, *id, position);
         }
         position += 1;
     }
 
-    let indexed = position - u32::from(planted!(mutant, LastOfPartNotFound));
+    let indexed = position - u32::from(planted!("last-not-indexed"));
     let mut builder = Builder::begin(writer, (base, 1), ids, smallest..=largest);
     for pair in pairs.sorted().filter(|pair| pair.1 < indexed) {
         builder.add(disk, pair)?;

@@ -123,7 +123,7 @@ impl Archive {
             base,
             part,
         };
-        Ok(Job::new(work, index, self.mutant))
+        Ok(Job::new(work, index))
     }
 
     fn adopt_merges(&mut self, disk: &mut dyn Disk) -> Result<(), SegmentsError> {
@@ -170,7 +170,7 @@ impl Archive {
             runs: mergeable[first..first + MERGE_FAN_IN].to_vec(),
             directory: self.segments.directory().to_owned(),
         };
-        let (job, pending) = Job::new(work, self.segments.create(disk)?, self.mutant);
+        let (job, pending) = Job::new(work, self.segments.create(disk)?);
         self.merges.push(Merging { base, job: pending });
         self.start(disk, job);
         Ok(true)

@@ -4,7 +4,6 @@ use super::{
     pairs::{Pair, rank},
     run::{BLOCKS_PER_READ, Builder, Run},
 };
-use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_segments::{SegmentsError, Writer};
@@ -83,7 +82,6 @@ pub(super) fn merge(
     writer: &mut Writer,
     directory: &Path,
     runs: &[Arc<Run>],
-    mutant: Option<Mutant>,
     is_cancelled: impl Fn() -> bool,
 ) -> Result<Run, SegmentsError> {
     let base = runs[0].info.base;
@@ -92,7 +90,7 @@ pub(super) fn merge(
         let mut input = Input {
             run,
             directory,
-            shift: if planted!(mutant, PlacesNotMoved) {
+            shift: if planted!("places-not-moved") {
                 0
             } else {
                 u32::try_from(run.info.base - base).expect("larger indexes are not merged")

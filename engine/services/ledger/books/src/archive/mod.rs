@@ -14,7 +14,6 @@ mod run;
 mod unsorted;
 mod window;
 
-use crate::Mutant;
 pub use full::Whole;
 use holdfast_host::Disk;
 use holdfast_raft::Index;
@@ -51,7 +50,6 @@ pub(crate) struct Archive {
     merges: Vec<Merging>,
     runner: OnceLock<mpsc::UnboundedSender<Job>>,
     window: RefCell<Window>,
-    mutant: Option<Mutant>,
 }
 
 /// The archive's metadata in a version, whose segments are the state, then all parts, then all indexes.
@@ -67,7 +65,6 @@ impl Archive {
     pub fn open<T, E: Error>(
         disk: &mut dyn Disk,
         options: Options,
-        mutant: Option<Mutant>,
         read: impl FnOnce(Index, &mut dyn Read) -> Result<T, E>,
     ) -> Result<(Archive, Option<T>), SegmentsError> {
         let segments = Segments::open(disk, options)?;
@@ -79,7 +76,6 @@ impl Archive {
             merges: Vec::new(),
             runner: OnceLock::new(),
             window: RefCell::default(),
-            mutant,
         };
         let state = archive.load(disk, read)?;
         Ok((archive, state))

@@ -232,9 +232,9 @@ impl Part {
     }
 
     fn truncated_error(&self) -> SegmentsError {
-        SegmentsError::Damaged {
+        SegmentsError::Corrupt {
             file: self.segment.file_name(),
-            why: "a record is truncated",
+            reason: "a record is truncated",
         }
     }
 }

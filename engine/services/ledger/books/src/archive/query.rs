@@ -5,7 +5,6 @@ use super::{
     part::{Events, Record},
     run::{Cursor, Kind, Run, key},
 };
-use crate::Mutant;
 use holdfast_host::Disk;
 use holdfast_ledger::{Event, Found, Memory, Order, Outcome, Query, Side};
 use holdfast_planted::planted;
@@ -102,7 +101,7 @@ impl Archive {
         id: u128,
         accounts: &Memory,
     ) -> Result<Found, SegmentsError> {
-        if planted!(self.mutant, OldIdsForgotten) {
+        if planted!("old-ids-forgotten") {
             return Ok(Found::Nothing);
         }
         let key = key(Kind::Id, 0, id);
@@ -127,7 +126,7 @@ impl Archive {
         disk: &mut dyn Disk,
         pending_id: u128,
     ) -> Result<Option<Outcome>, SegmentsError> {
-        if planted!(self.mutant, OldEndsForgotten) {
+        if planted!("old-ends-forgotten") {
             return Ok(None);
         }
         let key = key(Kind::Ended, 0, pending_id);

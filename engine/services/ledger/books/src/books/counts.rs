@@ -15,7 +15,6 @@ pub struct Counts {
 
 impl Books {
     /// Counts the ledger's objects, without reading the disk.
-    #[doc(hidden)]
     pub fn counts(&self) -> Counts {
         let ledger = self.in_memory();
         let [in_memory, ..] = ledger.history().counts();

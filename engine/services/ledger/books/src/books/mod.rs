@@ -1,11 +1,12 @@
+//! The state machine: applies log entries, and persists the state.
+
 mod counts;
 mod reset_time;
 
 pub use counts::Counts;
 
-use crate::Whole;
 use crate::{
-    Mutant,
+    Whole,
     archive::{Archive, Job},
     execute::{Entry, Response, Stamp},
     operation::decode_all,
@@ -14,8 +15,8 @@ use crate::{
 use bytes::Bytes;
 use holdfast_host::{Disk, UnixTime};
 use holdfast_ledger::{
-    Account, AccountStatus, BalanceLimits, CreateResult, InvariantMutant, Ledger, Memory,
-    ReadError, Transfer, TransferStatus,
+    Account, AccountStatus, BalanceLimits, CreateResult, Ledger, Memory, ReadError, Transfer,
+    TransferStatus,
 };
 use holdfast_planted::planted;
 use holdfast_raft::Index;
@@ -44,9 +45,7 @@ pub struct BooksOptions {
     /// The number of new records that stay in memory before they are written as a part of the history.
     pub part: usize,
     /// Whether a corrupt file stops the ledger, so that the next start can fetch it from another member.
-    pub mends: bool,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
+    pub repairs: bool,
 }
 
 impl BooksOptions {
@@ -56,8 +55,7 @@ impl BooksOptions {
             directory,
             identity,
             part: PART,
-            mends: false,
-            mutant: None,
+            repairs: false,
         }
     }
 }
@@ -81,13 +79,7 @@ pub struct Books {
     /// The version of the files that is being sent to another replica.
     pinned: Option<Version>,
     files: SegmentFiles,
-    /// A planted bug.
-    #[doc(hidden)]
-    pub invariant_mutant: Option<InvariantMutant>,
 }
-
-// The channels to the jobs prevent the automatic implementation. Jobs share only immutable parts and indexes.
-impl std::panic::UnwindSafe for Books {}
 
 /// The state as read from disk.
 struct State {
@@ -102,25 +94,24 @@ impl Books {
     /// # Errors
     /// Fails on a disk error or a corrupt file, including corruption recorded in an earlier run.
     pub fn open(disk: &mut dyn Disk, options: BooksOptions) -> Result<Books, SegmentsError> {
-        if options.mends
+        if options.repairs
             && let Some(file) = marked_corrupt(disk, &options.directory)?
         {
             let reason = "detected in an earlier run";
-            return Err(SegmentsError::Damaged { file, why: reason });
+            return Err(SegmentsError::Corrupt { file, reason });
         }
         let segments = Options {
             directory: options.directory.clone(),
             identity: options.identity,
-            mutant: None,
         };
-        let opened = Archive::open(disk, segments, options.mutant, read);
+        let opened = Archive::open(disk, segments, read);
         let (archive, state) = opened?;
         let files = SegmentFiles {
             owner: "ledger",
             directory: options.directory.clone(),
             identity: options.identity,
-            mends: options.mends && !planted!(options.mutant, DamageNotNoted),
-            damage: Arc::default(),
+            repairs: options.repairs && !planted!("damage-not-noted"),
+            repairable_corruption: Arc::default(),
         };
         let mut books = Books {
             ledger: None,
@@ -132,7 +123,6 @@ impl Books {
             options,
             pinned: None,
             files,
-            invariant_mutant: None,
         };
         books.set_state(state);
         Ok(books)
@@ -146,7 +136,7 @@ impl Books {
         });
         self.sessions = state.sessions;
         self.ledger = Some(state.ledger);
-        if planted!(self.options.mutant, LimitsForgotten) {
+        if planted!("limits-forgotten") {
             let ledger = self.ledger.as_mut().expect("it was just put there");
             let limited: Vec<u128> = ledger.limits().map(|limits| limits.account_id).collect();
             for account in limited {
@@ -167,7 +157,6 @@ impl Books {
     ///
     /// # Panics
     /// Panics if it is called twice.
-    #[doc(hidden)]
     pub fn background_jobs(&self) -> mpsc::UnboundedReceiver<Job> {
         self.archive.background_jobs()
     }
@@ -193,7 +182,6 @@ impl Books {
     ) -> Result<T, SegmentsError> {
         let ledger = self.ledger.take().expect("the ledger is not borrowed");
         let mut ledger = ledger.map_history(|recent| Whole::new(recent, &self.archive, disk));
-        ledger.mutant = self.invariant_mutant;
         // A read that panics must leave the ledger in place for the next command.
         let done = catch_unwind(AssertUnwindSafe(|| work(&mut ledger, &mut self.sessions)));
         let mut failed = None;
@@ -213,12 +201,11 @@ impl Books {
         now: UnixTime,
         command: &DiskCommand,
     ) -> Result<Response, SegmentsError> {
-        let mutant = self.options.mutant;
         // The time is the log entry's, not this node's, so that every replica and every replay assigns the same
         // timestamps.
         let stamp = Stamp {
             index: command.index,
-            time: if planted!(mutant, OwnClock) {
+            time: if planted!("own-clock") {
                 now.as_nanos()
             } else {
                 command.time
@@ -226,7 +213,7 @@ impl Books {
         };
         let response = match postcard::from_bytes(&command.payload) {
             Ok(Entry::Request(request)) => self.with_history(disk, |ledger, sessions| {
-                sessions.respond(ledger, stamp, &request, mutant)
+                sessions.respond(ledger, stamp, &request)
             })?,
             Ok(Entry::Expire) => {
                 self.with_history(disk, |ledger, _| ledger.expire(stamp.time))?;
@@ -309,13 +296,8 @@ impl Books {
 }
 
 /// Writes everything but the archive.
-fn write(
-    sink: &mut dyn Write,
-    ledger: &Ledger<Memory>,
-    sessions: &Sessions,
-    mutant: Option<Mutant>,
-) -> io::Result<()> {
-    let persisted = if planted!(mutant, SessionsNotKept) {
+fn write(sink: &mut dyn Write, ledger: &Ledger<Memory>, sessions: &Sessions) -> io::Result<()> {
+    let persisted = if planted!("clients-not-in-snapshot") {
         &Sessions::default()
     } else {
         sessions
@@ -404,7 +386,7 @@ impl SegmentMachine for Books {
         if self.persisted == self.applied {
             return Ok(());
         }
-        let applied = if planted!(self.options.mutant, AppliedAhead) {
+        let applied = if planted!("applied-ahead") {
             self.applied + 1
         } else {
             self.applied
@@ -412,12 +394,11 @@ impl SegmentMachine for Books {
         let ledger = self.ledger.as_ref();
         let sessions = &self.sessions;
         let ledger = ledger.expect("the ledger is not borrowed");
-        let mutant = self.options.mutant;
         // The index is committed atomically with the state. After a crash, replay then neither skips nor repeats a
         // command.
         let committed = self
             .archive
-            .commit(disk, applied, |sink| write(sink, ledger, sessions, mutant));
+            .commit(disk, applied, |sink| write(sink, ledger, sessions));
         committed.map_err(fatal)?;
         self.persisted = self.applied;
         Ok(())

@@ -17,7 +17,6 @@ impl Books {
     /// accounts and of events that were re-dated. The caller deletes the temporary files in `options.directory`.
     ///
     /// Client sessions are dropped, because their stored replies have the old timestamps.
-    #[doc(hidden)]
     pub fn reset_time(
         disk: &mut dyn Disk,
         options: &BooksOptions,

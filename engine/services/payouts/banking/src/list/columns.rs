@@ -7,8 +7,8 @@ use super::{
 use holdfast_money::{
     iban,
     table::{Figure, Record, Shape, SheetError, Table},
-    text::key,
 };
+use holdfast_text::key;
 
 pub(super) const SHAPE: Shape = Shape {
     score,

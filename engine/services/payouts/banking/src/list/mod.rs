@@ -11,8 +11,9 @@ mod words;
 use columns::{SHAPE, cell};
 use holdfast_money::{
     Currency, Date, Number,
-    table::{Options, Record, SheetError, Table},
+    table::{Record, SheetError, Table},
 };
+use holdfast_tabular::Options;
 use rows::Reader;
 use std::collections::BTreeMap;
 use words::{Role, Word};

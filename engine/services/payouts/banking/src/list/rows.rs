@@ -14,8 +14,9 @@ use crate::{
 };
 use holdfast_money::{
     Currency, Date, InvalidValue, Number,
-    table::{Currencies, DateOrder, Day, Figure, Mark, Marks, Options, Record, SheetError, Table},
+    table::{Currencies, Day, Figure, Marks, Record, SheetError, Table},
 };
+use holdfast_tabular::{DateOrder, Mark, Options};
 use std::{
     cell::OnceCell,
     collections::{BTreeMap, BTreeSet},

@@ -1,9 +1,7 @@
 //! Header and cell vocabulary in English, German, French, Spanish and Dutch.
 
-use holdfast_money::{
-    table::{Currencies, split_brackets},
-    text::{Vocabulary, key, words},
-};
+use holdfast_money::table::{Currencies, split_brackets};
+use holdfast_text::{Vocabulary, key, words};
 use std::sync::LazyLock;
 
 /// The meaning of a column.

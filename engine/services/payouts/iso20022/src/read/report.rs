@@ -20,7 +20,6 @@ const STRUCTURED: [(&str, &str); 4] = [
 
 /// The content of a camt.052, camt.053 or camt.054 message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AccountReport {
     /// The message name without its version, such as `camt.053`.
     pub name: &'static str,
@@ -32,7 +31,6 @@ pub struct AccountReport {
 
 /// The separate texts of a transaction. Placeholders are kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Remittance {
     /// The unstructured remittance information.
     pub unstructured: String,

@@ -201,7 +201,7 @@ fn resolution(levels: &[Element]) -> Resolution {
         case: nearest(&["RslvdCase/Id"]),
         verdict: match status.as_deref() {
             Some("ACCR" | "CNCL") => Verdict::Accepted,
-            Some("RJCR") => Verdict::Refused,
+            Some("RJCR") => Verdict::Rejected,
             _ => Verdict::Pending,
         },
         reason: nearest_reason(levels, "CxlStsRsnInf"),

@@ -33,7 +33,6 @@ pub(super) fn parse(
     mut visit: impl FnMut(Element) -> Result<Retention, Fault>,
 ) -> Result<(), Fault> {
     let source = holdfast_xml::decode_lenient(bytes);
-    let source = source.trim_start_matches('\u{feff}');
     let source = source.trim_end_matches(['\0', '\u{1a}', '\n']);
     let mut parser = Parser::new(source, OPTIONS).map_err(|error| syntax_fault(error, None))?;
     loop {

@@ -100,9 +100,12 @@ fn resolution_uses_the_innermost_cancellation_status() {
     };
     let two = "CxlDtls{OrgnlPmtInfAndSts{OrgnlPmtInfId{B}
         TxInfAndSts{OrgnlEndToEndId{1} TxCxlSts{RJCR}} TxInfAndSts{OrgnlEndToEndId{2}}}}";
-    assert_eq!(verdicts("CNCL", two), [Verdict::Refused, Verdict::Accepted]);
-    assert_eq!(verdicts("PECR", two), [Verdict::Refused, Verdict::Pending]);
-    assert_eq!(verdicts("RJCR", ""), [Verdict::Refused]);
+    assert_eq!(
+        verdicts("CNCL", two),
+        [Verdict::Rejected, Verdict::Accepted]
+    );
+    assert_eq!(verdicts("PECR", two), [Verdict::Rejected, Verdict::Pending]);
+    assert_eq!(verdicts("RJCR", ""), [Verdict::Rejected]);
     let group = "CxlDtls{OrgnlGrpInfAndSts{OrgnlMsgId{M} GrpCxlSts{ACCR}}}";
     assert_eq!(verdicts("PDCR", group), [Verdict::Accepted]);
 }

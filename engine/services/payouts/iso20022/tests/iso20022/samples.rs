@@ -112,7 +112,7 @@ fn one_payment_is_followed_from_its_order_to_its_return() {
     let rejection = &items!(Resolutions, file(9))[0];
     assert_eq!(
         (rejection.verdict, &rejection.reason.code),
-        (Verdict::Refused, &some("CUST"))
+        (Verdict::Rejected, &some("CUST"))
     );
     let statement = &items!(Statements, file(11))[0];
     assert_eq!(

@@ -75,7 +75,8 @@ fn line_endings_padding_and_encodings_do_not_affect_parsing() {
     for variant in ends.into_iter().chain(others) {
         assert_eq!(notices(&variant), expected, "{variant:?}");
     }
-    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let marked = format!("\u{feff}{text}");
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(notices(utf16), expected);
     for first in [
         text.clone(),

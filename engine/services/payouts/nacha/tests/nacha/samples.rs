@@ -88,7 +88,7 @@ fn rejected_change_addenda_matches_the_reference_record_layout() {
     assert_eq!(addenda.get("change_code"), Some("C01"));
     assert_eq!(
         file.notices()[0].kind,
-        NoticeKind::RefusedChange { code: "C65".into() }
+        NoticeKind::RejectedChange { code: "C65".into() }
     );
 }
 

@@ -3,22 +3,23 @@
 use super::{ApplyContext, matching::Match as Found};
 use crate::{
     Payouts,
-    command::{Applied, conflict},
     fact::Line,
     formats::statement::to_line,
-    guarantee_mutant::GuaranteeMutant,
     ids,
     rails::{MAX_RECORDS, Timetable},
     store::{self, Book, Mark, OpenLine, Statements, column, json, kind, line_state},
     types::{Account, Rail, Record},
 };
 use holdfast_bank_state::{
-    Totals,
+    account::Totals,
     participant::{Context, KnownAccount, Match, Offer, OldBooking, Participant, Verdict},
-    statement::{self, Format},
 };
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Reader, Service, SqlError};
+use holdfast_statement::{self, Format};
+use holdfast_tables::{
+    Change, Reader, SqlError, TableService,
+    rejection::{Applied, conflict},
+};
 use std::collections::BTreeSet;
 
 /// The maximum number of words of a line's text that are looked up as end-to-end ids.
@@ -38,13 +39,7 @@ impl Payouts {
     ) -> Result<T, E> {
         // Without a timetable, a returned payout is not rerouted.
         let timetable = serde_json::from_str(bank.data).unwrap_or_default();
-        let mut context = ApplyContext::new(
-            change,
-            seconds(bank.now),
-            String::new(),
-            timetable,
-            self.mutant,
-        )?;
+        let mut context = ApplyContext::new(change, seconds(bank.now), String::new(), timetable)?;
         let control = context.control;
         context.read_accounts()?;
         context.note_use(Account::KIND, &bank.account.id)?;
@@ -54,23 +49,6 @@ impl Payouts {
             context.control.write(context.change)?;
         }
         Ok(result)
-    }
-
-    pub(crate) fn match_lines_with(
-        self,
-        change: &mut Change<'_>,
-        bank: &Context<'_>,
-        lines: &[Offer<'_>],
-        guarantee_mutant: Option<GuaranteeMutant>,
-    ) -> Result<Vec<Verdict>, SqlError> {
-        if bank.account.owner != self.name() {
-            return Ok(vec![Verdict::Unrelated; lines.len()]);
-        }
-        self.with_context(change, bank, |context| {
-            context.guarantee_mutant = guarantee_mutant;
-            let verdicts = lines.iter().map(|offer| context.verdict(bank, offer));
-            verdicts.collect()
-        })
     }
 }
 
@@ -132,7 +110,23 @@ impl Participant for Payouts {
         bank: &Context<'_>,
         lines: &[Offer<'_>],
     ) -> Result<Vec<Verdict>, SqlError> {
-        self.match_lines_with(change, bank, lines, None)
+        if bank.account.owner != self.name() {
+            return Ok(vec![Verdict::Unrelated; lines.len()]);
+        }
+        let mut verdicts = self.with_context(change, bank, |context| {
+            let verdicts = lines.iter().map(|offer| context.verdict(bank, offer));
+            verdicts.collect::<Result<Vec<_>, SqlError>>()
+        })?;
+        if planted!("charges-not-split") {
+            for verdict in &mut verdicts {
+                if let Verdict::Matched(matched) = verdict
+                    && let [(_, payouts), (_, charges)] = &mut matched.postings[..]
+                {
+                    *payouts += std::mem::take(charges);
+                }
+            }
+        }
+        Ok(verdicts)
     }
 
     fn assign(
@@ -248,7 +242,7 @@ impl ApplyContext<'_, '_> {
                 ..Match::default()
             });
         };
-        if planted!(self.guarantee_mutant, GuaranteeMutant::ChargesIgnored) {
+        if planted!("charges-ignored") {
             charges = 0;
         }
 

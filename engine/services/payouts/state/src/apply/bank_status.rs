@@ -2,17 +2,20 @@
 
 use super::{ApplyContext, BATCH_SIZE, invariants};
 use crate::{
-    Mutant,
     check::Hold,
-    command::{Applied, Done, PayoutSpec, separated},
+    command::{Done, PayoutSpec},
     fact::{BankStatus, Cause, Rejection},
     ids::SPAN,
     interlock::DAY,
-    store::{self, Attempt, Mark, Step, select_attempts},
+    select_attempts,
+    store::{self, Attempt, Mark, Step},
     types::{Notice, Reason, Record, Scheme, Status},
 };
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, separated},
+};
 
 /// The time allowed for a reported payment to appear on a statement. Also the default timeout for a bank response.
 const RESPONSE_TIMEOUT: i64 = 5 * DAY;
@@ -21,7 +24,7 @@ const MAX_REROUTINGS: usize = 3;
 
 impl ApplyContext<'_, '_> {
     pub(super) fn set_status(&self, attempt: &mut Attempt, status: Status) {
-        if self.asserts_invariants() {
+        if super::planted::asserts_invariants() {
             invariants::assert_transition(attempt, status);
         }
         debug_assert!(
@@ -101,7 +104,7 @@ impl ApplyContext<'_, '_> {
                     cause: Cause::Duplicate,
                     reason,
                 }),
-            ) if !planted!(self.mutant, DuplicateFails) => {
+            ) if !planted!("duplicate-fails") => {
                 let is_open = status < Status::Settled;
                 let text = || {
                     format!(
@@ -398,7 +401,7 @@ impl ApplyContext<'_, '_> {
 
     /// Settles ACH payouts whose settlement day has passed, since ACH reports only failures.
     pub(super) fn settle_unreported(&mut self) -> Applied<Done> {
-        let is_planted = planted!(self.mutant, SilenceIsFailure);
+        let is_planted = planted!("silence-is-failure");
         let rails = self
             .planner
             .rails
@@ -418,11 +421,17 @@ impl ApplyContext<'_, '_> {
                 })
             };
             let sql = select_attempts!(
-                "WHERE a.status IN (4, 5) AND a.rail = ?1 AND a.due <= ?2 ORDER BY a.status, a.due, a.id LIMIT ?3"
+                "WHERE a.status IN (?4, ?5) AND a.rail = ?1 AND a.due <= ?2 ORDER BY a.status, a.due, a.id LIMIT ?3"
             );
             for attempt in self.tables().all(
                 sql,
-                params![rail, self.now, (BATCH_SIZE - count) as i64],
+                params![
+                    rail,
+                    self.now,
+                    (BATCH_SIZE - count) as i64,
+                    Status::Sent as i64,
+                    Status::Accepted as i64
+                ],
                 Attempt::from_row,
             )? {
                 count += usize::from(self.apply_status(attempt, &update)?);

@@ -2,12 +2,12 @@
 
 use super::{ApplyContext, invariants};
 use crate::{
-    command::{Applied, Done},
+    command::Done,
     store::{self, Attempt, Book, Entry, Step},
     types::{Reason, Status},
 };
 use holdfast_money::Currency;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{SqlError, params, rejection::Applied};
 
 pub(super) const INSERT: &str = "INSERT INTO payouts_entries (time, subject, step, debit, credit, amount, currency, attempt) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
 
@@ -42,7 +42,7 @@ impl<'a> LedgerRejection<'a> {
 impl ApplyContext<'_, '_> {
     /// Writes the entry for a step of an attempt.
     pub(super) fn book(&self, attempt: &Attempt, step: Step) -> Result<(), SqlError> {
-        if self.asserts_invariants() {
+        if super::planted::asserts_invariants() {
             invariants::assert_step(attempt, step);
         }
 
@@ -130,9 +130,18 @@ impl ApplyContext<'_, '_> {
         }
         // After the rejections, which have failed their attempts. Those still in `Created` therefore have a
         // reservation.
-        let confirmed = "UPDATE payouts_attempts SET status = iif(needs > 0, 1, 2), since = ?3 \
-                         WHERE id IN (SELECT attempt FROM payouts_entries WHERE sequence > ?1 AND sequence <= ?2 AND step = 0) AND status = 0";
-        self.change.execute(confirmed, [after, through, self.now])?;
+        let confirmed = "UPDATE payouts_attempts SET status = iif(needs > 0, ?4, ?5), since = ?3 \
+                         WHERE id IN (SELECT attempt FROM payouts_entries WHERE sequence > ?1 AND sequence <= ?2 AND step = ?6) AND status = ?7";
+        let values = [
+            after,
+            through,
+            self.now,
+            Status::AwaitingApproval as i64,
+            Status::Approved as i64,
+            Step::Reserve as i64,
+            Status::Created as i64,
+        ];
+        self.change.execute(confirmed, values)?;
         Ok(Done::counted((through - after) as usize))
     }
 

@@ -2,19 +2,22 @@
 
 use super::{ApplyContext, BATCH_SIZE, holds::Admission, invariants};
 use crate::{
-    command::{Applied, Done, Reservations, conflict, not_found},
+    command::{Done, Reservations},
     fact::{BankStatus, Rejection},
-    guarantee_mutant::GuaranteeMutant,
     ids,
     interlock::DAY,
     rails::{Leaving, Terms},
-    store::{self, Attempt, FileRow, Mark, Step, Waiting, kind, select_attempts},
+    select_attempts,
+    store::{self, Attempt, FileRow, Mark, Step, Waiting, kind},
     types::{FileState, FileVerdict, Format, Reason, RecallState, Scheme, Status, time},
 };
 use holdfast_banking::TimeOfDay;
 use holdfast_money::Date;
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, not_found},
+};
 use std::collections::BTreeSet;
 
 /// The maximum number of files that one command creates.
@@ -105,15 +108,8 @@ impl ApplyContext<'_, '_> {
                         (total, sent) = (total + amount, sent.saturating_add(amount));
                         chosen.push(id);
                     }
-                    Admission::Stopped
-                        if planted!(
-                            self.guarantee_mutant,
-                            GuaranteeMutant::StoppedPayoutBatched
-                        ) =>
-                    {
-                        chosen.push(id)
-                    }
-                    Admission::Stopped => done.place = id / ids::SPAN,
+                    Admission::Stopped if planted!("stopped-payout-batched") => chosen.push(id),
+                    Admission::Stopped => done.row_id = id / ids::SPAN,
                     Admission::Unverified => has_unverified = true,
                 }
             }
@@ -208,10 +204,18 @@ impl ApplyContext<'_, '_> {
         for id in attempts {
             let trace = is_ach.then_some(self.control.traces % MAX_TRACE + 1);
             self.control.traces += i64::from(is_ach);
-            let sql = "UPDATE OR FAIL payouts_attempts SET status = 3, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1 AND status = 2";
+            let sql = "UPDATE OR FAIL payouts_attempts SET status = ?6, since = ?2, due = NULL, arrives = ?3, file = ?4, trace = ?5 WHERE id = ?1 AND status = ?7";
             let batched = self.change.execute(
                 sql,
-                params![id, self.now, leaving.arrives.number(), file.row_id, trace],
+                params![
+                    id,
+                    self.now,
+                    leaving.arrives.number(),
+                    file.row_id,
+                    trace,
+                    Status::Batched as i64,
+                    Status::Approved as i64
+                ],
             )?;
             assert_eq!(
                 batched, 1,
@@ -257,7 +261,7 @@ impl ApplyContext<'_, '_> {
         (file.state, file.since) = (state, self.now);
         file.update(self.change)?;
         Ok(Done {
-            place: file.row_id,
+            row_id: file.row_id,
             count: 1,
             left: 0,
         })
@@ -355,10 +359,16 @@ impl ApplyContext<'_, '_> {
     /// Records that the bank has received a file, and starts the response timeout.
     pub(super) fn hand_over(&self, file: &mut FileRow) -> Result<Done, SqlError> {
         // `max` keeps a status that a faster bank response has already advanced.
-        let sql = "UPDATE payouts_attempts SET status = max(status, 4), since = ?2, due = ?3 WHERE file = ?1 AND status < 6";
+        let sql = "UPDATE payouts_attempts SET status = max(status, ?4), since = ?2, due = ?3 WHERE file = ?1 AND status < ?5";
         self.change.execute(
             sql,
-            [file.row_id, self.now, self.now + file.leaving.patience],
+            [
+                file.row_id,
+                self.now,
+                self.now + file.leaving.timeout,
+                Status::Sent as i64,
+                Status::Settled as i64,
+            ],
         )?;
         self.set_state(file, FileState::HandedOver)
     }
@@ -371,7 +381,7 @@ impl ApplyContext<'_, '_> {
         self.change.concerns(id);
         match file.state {
             FileState::Written if !self.admit_file(&file, unreserved)? => Ok(Done {
-                place: file.row_id,
+                row_id: file.row_id,
                 ..Done::default()
             }),
             FileState::Written => {
@@ -424,11 +434,11 @@ impl ApplyContext<'_, '_> {
         match (verdict, file.state) {
             (FileVerdict::Withdrawn, FileState::Withdrawn)
             | (FileVerdict::Arrived, FileState::HandedOver) => Ok(Done {
-                place: file.row_id,
+                row_id: file.row_id,
                 ..Done::default()
             }),
             (FileVerdict::Lost, FileState::Cut | FileState::Written) => Ok(Done {
-                place: file.row_id,
+                row_id: file.row_id,
                 ..Done::default()
             }),
             (_, FileState::Withdrawn) => Err(conflict("the file was withdrawn")),
@@ -436,7 +446,7 @@ impl ApplyContext<'_, '_> {
             (FileVerdict::Settled, _) => {
                 self.update_file_attempts(&file, &BankStatus::Settled)?;
                 Ok(Done {
-                    place: file.row_id,
+                    row_id: file.row_id,
                     count: 1,
                     left: 0,
                 })
@@ -508,7 +518,7 @@ impl ApplyContext<'_, '_> {
             self.hand_over(&mut file.clone())?;
         }
         let mut count = usize::from(was_under_way);
-        let is_planted = planted!(self.mutant, crate::Mutant::LatestReportWins);
+        let is_planted = planted!("latest-report-wins");
         let attempts = self.attempts_in(file)?;
         // A file-level status excludes the attempts that the bank rejected, unless it rejected all of them.
         let is_for_all = attempts.iter().all(|attempt| attempt.status.is_unpaid())
@@ -536,7 +546,7 @@ impl ApplyContext<'_, '_> {
             _ if attempt
                 .more
                 .recall
-                .is_some_and(|state| state != RecallState::Refused) =>
+                .is_some_and(|state| state != RecallState::Rejected) =>
             {
                 return Ok(false);
             }

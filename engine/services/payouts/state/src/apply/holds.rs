@@ -5,15 +5,15 @@
 
 use super::ApplyContext;
 use crate::{
-    Mutant,
     check::{self, Hold},
-    command::{Applied, Done, Reservations},
+    command::{Done, Reservations},
     fact::{BankStatus, Cause, Rejection},
-    store::{self, Attempt, FileRow, Mark, Ordered, kind, select_attempts},
+    select_attempts,
+    store::{self, Attempt, FileRow, Mark, Ordered, kind},
     types::{Outcome, Reason, Status},
 };
 use holdfast_planted::planted;
-use holdfast_tables::SqlError;
+use holdfast_tables::{SqlError, rejection::Applied};
 use std::collections::BTreeSet;
 
 /// The maximum number of payouts indexed per bill. The oldest is evicted first.
@@ -92,8 +92,7 @@ impl ApplyContext<'_, '_> {
             return Ok(Admission::Passed);
         }
         let is_closed = reservations.closed.contains(&attempt.id);
-        let is_open =
-            reservations.open.contains(&attempt.id) || planted!(self.mutant, SentUnreserved);
+        let is_open = reservations.open.contains(&attempt.id) || planted!("sent-unreserved");
         if !is_closed && !is_open {
             return Ok(Admission::Unverified);
         }

@@ -3,7 +3,8 @@
 use super::ApplyContext;
 use crate::{
     fact::{About, Line},
-    store::{self, Attempt, FileRow, Mark, Statements, select_attempts},
+    select_attempts,
+    store::{self, Attempt, FileRow, Mark, Statements},
     types::{Account, FileState, Status},
 };
 use holdfast_money::Currency;
@@ -262,11 +263,16 @@ impl ApplyContext<'_, '_> {
             .filter(|terms| terms.account.id == account && terms.scheme.is_ach())
         {
             let sql = select_attempts!(
-                "WHERE a.status = ?1 AND a.rail = ?2 AND a.due IS NOT NULL AND a.marks & 4 = 0 ORDER BY a.due DESC, a.id DESC LIMIT ?3"
+                "WHERE a.status = ?1 AND a.rail = ?2 AND a.due IS NOT NULL AND a.marks & ?4 = 0 ORDER BY a.due DESC, a.id DESC LIMIT ?3"
             );
             owed.extend(self.tables().all(
                 sql,
-                (Status::Returned as i64, &terms.rail.id, LOOKED_AT),
+                (
+                    Status::Returned as i64,
+                    &terms.rail.id,
+                    LOOKED_AT,
+                    Mark::Credited as i64,
+                ),
                 Attempt::from_row,
             )?);
         }

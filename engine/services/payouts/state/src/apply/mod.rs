@@ -7,6 +7,7 @@ mod dates;
 mod files;
 mod holds;
 mod invariants;
+mod legacy;
 mod lines;
 mod matching;
 mod orders;
@@ -16,9 +17,7 @@ mod responses;
 mod restore;
 
 use crate::{
-    Mutant,
-    command::{Applied, Command, CommandError, Done, Order, Targets, conflict, not_found},
-    guarantee_mutant::GuaranteeMutant,
+    command::{Command, Done, Order, Targets},
     ids,
     interlock::ControlState,
     plan::Planner,
@@ -27,7 +26,11 @@ use crate::{
     types::time,
 };
 use bytes::Bytes;
-use holdfast_tables::{Change, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_planted::planted;
+use holdfast_tables::{
+    Change, Migration, Reader, Schema, SqlError, TableService, params,
+    rejection::{Applied, CommandError, conflict, not_found},
+};
 
 /// The maximum number of payouts that one command processes, plus those of one file.
 pub const BATCH_SIZE: usize = 2_000;
@@ -38,40 +41,12 @@ const MAX_FINDINGS: usize = 20;
 
 /// The payouts state machine, implemented as a table service.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Payouts {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Payouts;
 
-impl Payouts {
-    pub(crate) fn apply_with(
-        self,
-        change: &mut Change<'_>,
-        command: Command,
-        guarantee_mutant: Option<GuaranteeMutant>,
-    ) -> Applied<Done> {
-        let Command {
-            now,
-            actor,
-            timetable,
-            order,
-            bytes,
-        } = command;
-        let mut context = ApplyContext::new(change, now, actor, timetable, self.mutant)?;
-        context.guarantee_mutant = guarantee_mutant;
-        let before = context.control;
-        let done = context.execute(order, &bytes)?;
-        if context.control != before {
-            context.control.write(context.change)?;
-        }
-        Ok(done)
-    }
-}
-
-impl Service for Payouts {
+impl TableService for Payouts {
     type Command = Command;
     type Outcome = Done;
-    type Refusal = CommandError;
+    type Rejection = CommandError;
 
     const SCHEMA: Schema = Schema {
         name: "payouts",
@@ -84,13 +59,30 @@ impl Service for Payouts {
     const SINCE: u32 = 10;
 
     fn apply(&self, change: &mut Change<'_>, command: Command) -> Applied<Done> {
-        self.apply_with(change, command, None)
+        let Command {
+            now,
+            actor,
+            timetable,
+            mut order,
+            bytes,
+        } = command;
+        if planted!("sent-unchecked") && matches!(order, Order::EnableChecks) {
+            return Ok(Done::default());
+        }
+        planted::before_command(change, &mut order, now)?;
+
+        let mut context = ApplyContext::new(change, now, actor, timetable)?;
+        let before = context.control;
+        let done = context.execute(order, &bytes)?;
+        if context.control != before {
+            context.control.write(context.change)?;
+        }
+        Ok(done)
     }
 
     fn restored(&self, change: &mut Change<'_>) -> Result<(), SqlError> {
         let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
-        let mut context =
-            ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+        let mut context = ApplyContext::new(change, now, String::new(), Timetable::default())?;
         // Without rails nothing can have been sent, and a service that is not in use should not start out paused.
         if context.planner.rails.is_empty() {
             return Ok(());
@@ -103,7 +95,7 @@ impl Service for Payouts {
 /// Enables the rules of data version 30.
 pub(crate) fn upgrade(change: &mut Change<'_>) -> Result<(), SqlError> {
     let now = (change.time().as_nanos() / 1_000_000_000).cast_signed();
-    let mut context = ApplyContext::new(change, now, String::new(), Timetable::default(), None)?;
+    let mut context = ApplyContext::new(change, now, String::new(), Timetable::default())?;
     if std::mem::replace(&mut context.control.is_upgraded, true) {
         return Ok(());
     }
@@ -127,8 +119,6 @@ struct ApplyContext<'a, 'b> {
     /// The date in the bank report that is being applied.
     bank_day: Option<dates::BankDay>,
     memo: matching::Memo,
-    mutant: Option<Mutant>,
-    guarantee_mutant: Option<GuaranteeMutant>,
 }
 
 impl<'a, 'b> ApplyContext<'a, 'b> {
@@ -137,7 +127,6 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
         clock: i64,
         actor: String,
         timetable: Timetable,
-        mutant: Option<Mutant>,
     ) -> Result<Self, SqlError> {
         let control = ControlState::read(**change)?;
         Ok(ApplyContext {
@@ -153,18 +142,11 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             clock,
             actor,
             control,
-            mutant,
-            guarantee_mutant: None,
         })
     }
 
     fn tables(&self) -> Reader<'b> {
         **self.change
-    }
-
-    /// Returns false while a bug is planted, so that the simulator's checkers have to detect it.
-    fn asserts_invariants(&self) -> bool {
-        !holdfast_planted::ENABLED || self.mutant.is_none()
     }
 
     /// Returns the terms of a rail that has been used. Such a rail cannot be deleted.
@@ -223,10 +205,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 defaults,
             } => self.put(&kind, &id, members, defaults).map(counted_one),
             Order::Remove { kind, id } => self.remove(&kind, &id).map(counted_one),
-            Order::Create {
-                wishes: specs,
-                list,
-            } => self.create(specs, list),
+            Order::Create { specs, list } => self.create(specs, list),
             Order::Approve(targets @ Targets::List { .. }) => {
                 self.for_each_payout(targets, Self::approve_in_list)
             }
@@ -270,7 +249,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
             Order::Booked {
                 after,
                 through,
-                refused: rejected,
+                rejected,
             } => self.booked(after, through, rejected),
             Order::BookAgain => {
                 self.control.booked = 0;
@@ -283,7 +262,7 @@ impl<'a, 'b> ApplyContext<'a, 'b> {
                 },
                 facts,
             ),
-            Order::Answered(response) => self.record_response(&response),
+            Order::ResponseImported(response) => self.record_response(&response),
             Order::Assign {
                 line,
                 to,

@@ -2,19 +2,20 @@
 
 use super::{ApplyContext, BATCH_SIZE};
 use crate::{
-    Mutant,
-    command::{
-        Applied, Done, OVERRULES_SINCE, PayoutSpec, Targets, conflict, not_found, separated,
-    },
+    command::{Done, OVERRULES_SINCE, PayoutSpec, Targets},
     fact::{BankStatus, Rejection},
     ids::{self, SPAN},
     plan::Plan,
-    store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind, select_attempts},
+    select_attempts,
+    store::{self, Attempt, Book, Mark, More, Ordered, Step, json, kind},
     types::{Account, Outcome, Rail, Reason, Record, Status},
 };
 use holdfast_money::Date;
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, not_found, separated},
+};
 
 /// The actor on a node without API keys.
 const ANONYMOUS: &str = "anonymous";
@@ -39,7 +40,7 @@ impl ApplyContext<'_, '_> {
         for mut spec in specs {
             // Before planning, so that a retry succeeds even if the payout could no longer be planned.
             if let Some(row_id) = self.planner.known(&spec)? {
-                done.place = row_id;
+                done.row_id = row_id;
                 continue;
             }
             let plan = self.planner.plan(&spec)?;
@@ -60,10 +61,10 @@ impl ApplyContext<'_, '_> {
             };
             let sql =
                 "INSERT INTO payouts_orders (code, list, source, body) VALUES (?1, ?2, ?3, ?4)";
-            done.place = self
+            done.row_id = self
                 .change
                 .insert(sql, params![code, list, source, json(&ordered)])?;
-            self.begin(done.place * SPAN + 1, (code, source), &ordered.spec, plan)?;
+            self.begin(done.row_id * SPAN + 1, (code, source), &ordered.spec, plan)?;
             done.count += 1;
         }
         Ok(done)
@@ -92,7 +93,7 @@ impl ApplyContext<'_, '_> {
         let is_company = plan.payee.company == Some(true);
         let mut attempt = Attempt {
             id,
-            status: if planted!(self.mutant, SentUnreserved) && plan.needs == 0 {
+            status: if planted!("sent-unreserved") && plan.needs == 0 {
                 Status::Approved
             } else {
                 Status::Created
@@ -142,7 +143,7 @@ impl ApplyContext<'_, '_> {
         let attempt = store::find(self.tables(), payout)?;
         self.change.concerns(payout);
         Ok(Done {
-            place: attempt.payout_row_id(),
+            row_id: attempt.payout_row_id(),
             count: act(self, attempt)?.into(),
             left: 0,
         })
@@ -172,9 +173,11 @@ impl ApplyContext<'_, '_> {
         let mut rejection = None;
         for row_id in row_ids {
             let counts =
-                select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & 1");
-            let attempt = self.tables().one(counts, [row_id], Attempt::from_row)?;
-            done.place = row_id;
+                select_attempts!("WHERE a.id BETWEEN ?1 * 16 AND ?1 * 16 + 15 AND a.marks & ?2");
+            let attempt =
+                self.tables()
+                    .one(counts, [row_id, Mark::Counts as i64], Attempt::from_row)?;
+            done.row_id = row_id;
             match separated(act(self, attempt))? {
                 Ok(has_changed) => done.count += u32::from(has_changed),
                 Err(reason) => (done.left, rejection) = (done.left + 1, rejection.or(Some(reason))),
@@ -239,7 +242,7 @@ impl ApplyContext<'_, '_> {
         }
         if attempt.more.maker.as_ref() == Some(actor)
             && actor != ANONYMOUS
-            && !planted!(self.mutant, MakerApproves)
+            && !planted!("maker-approves")
         {
             return Err(conflict(format!(
                 "API key {actor} created {name}, so a different key must approve it"
@@ -269,7 +272,7 @@ impl ApplyContext<'_, '_> {
         let name = attempt.code.clone();
         match attempt.status {
             Status::Cancelled => return Ok(false),
-            Status::Batched | Status::Sent if planted!(self.mutant, CancelledInFile) => {}
+            Status::Batched | Status::Sent if planted!("cancelled-in-file") => {}
             // The set of payouts in a file is fixed, and its bytes may already be on their way.
             Status::Batched => {
                 return Err(conflict(format!(

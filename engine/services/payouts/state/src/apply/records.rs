@@ -2,12 +2,14 @@
 
 use super::ApplyContext;
 use crate::{
-    command::{Applied, conflict, invalid, not_found},
     rails::{MAX_RECORDS, Terms},
     store::{self, kind},
-    types::{Account, Rail, RailRecord, Recipient, Record, Rule, Webhook},
+    types::{Account, Rail, RailRecord, Recipient, Record, Rule, Status, Webhook},
 };
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, invalid, not_found},
+};
 use serde_json::{Map, Value};
 
 /// The fields that determine the source of funds. They are immutable once a record has been used.
@@ -142,10 +144,18 @@ impl ApplyContext<'_, '_> {
             .ok_or_else(|| not_found(format!("account `{name}` not found")))?;
         let terms = Terms::of(rail, options, account).map_err(invalid)?;
         if let Some(slot) = self.planner.timetable.slot(&terms.rail.id, 0) {
-            let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE status IN (0, 1, 2) AND rail = ?1 AND due > ?4 AND earliest <= ?4 / 86400";
+            let sql = "UPDATE payouts_attempts SET due = ?2, arrives = ?3 WHERE status IN (?5, ?6, ?7) AND rail = ?1 AND due > ?4 AND earliest <= ?4 / 86400";
             self.change.execute(
                 sql,
-                params![terms.rail.id, slot.departs, slot.arrives.number(), self.now],
+                params![
+                    terms.rail.id,
+                    slot.departs,
+                    slot.arrives.number(),
+                    self.now,
+                    Status::Created as i64,
+                    Status::AwaitingApproval as i64,
+                    Status::Approved as i64
+                ],
             )?;
         }
         Ok(())

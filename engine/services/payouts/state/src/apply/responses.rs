@@ -2,17 +2,16 @@
 
 use super::{ApplyContext, MAX_FINDINGS, dates::BankDay, matching::max_charges};
 use crate::{
-    Mutant,
-    command::{Applied, Done},
+    command::Done,
     fact::{About, AchEntry, BankStatus, Cause, Fact},
     formats::UNIDENTIFIED_REMEDY,
-    ids,
-    store::{self, Attempt, FileRow, Mark, json, select_attempts},
-    types::{Answer, Notice, Payee, Reason, RecallState, Record, Status},
+    ids, select_attempts,
+    store::{self, Attempt, FileRow, Mark, json},
+    types::{ImportedResponse, Notice, Payee, Reason, RecallState, Record, Status},
 };
 use holdfast_money::Currency;
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_tables::{SqlError, params, rejection::Applied};
 
 /// The effect of a fact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +81,9 @@ impl ApplyContext<'_, '_> {
         let about = match fact {
             Fact::Line(line) => return self.take_line(line),
             Fact::Balances(balances) => return self.take_balances(&balances),
-            Fact::File { id, news: update } => return self.apply_file_status(source, &id, &update),
+            Fact::File { id, status: update } => {
+                return self.apply_file_status(source, &id, &update);
+            }
             Fact::Odd(text) => {
                 return self
                     .find_in(source, format!("{name}: {text}"))
@@ -98,7 +99,7 @@ impl ApplyContext<'_, '_> {
                 self.note_forgotten(about)?;
                 let mut text = format!("{name} tells of {reason}");
                 if let Fact::Attempt {
-                    news: BankStatus::Rejected(rejection) | BankStatus::Returned(rejection),
+                    status: BankStatus::Rejected(rejection) | BankStatus::Returned(rejection),
                     ..
                 } = &fact
                     && self.control.is_upgraded
@@ -113,7 +114,7 @@ impl ApplyContext<'_, '_> {
         };
         // An ACH rejection has no standard code for a duplicate, so it may concern only the second copy of a file.
         if let Fact::Attempt {
-            news: BankStatus::Rejected(rejection),
+            status: BankStatus::Rejected(rejection),
             ..
         } = &fact
             && self.control.is_upgraded
@@ -148,7 +149,7 @@ impl ApplyContext<'_, '_> {
             None => None,
         };
         Ok(match fact {
-            Fact::Attempt { news: update, .. } => self
+            Fact::Attempt { status: update, .. } => self
                 .dated(day, |context| context.apply_status(attempt, &update))?
                 .into(),
             Fact::Corrected {
@@ -224,7 +225,7 @@ impl ApplyContext<'_, '_> {
         entry: &AchEntry,
         amount: Option<i64>,
     ) -> Result<Option<Attempt>, SqlError> {
-        if planted!(self.mutant, ReturnByAmount) {
+        if planted!("return-by-amount") {
             return self.tables().first(
                 select_attempts!("WHERE a.trace IS NOT NULL AND a.amount = ?1 ORDER BY a.id"),
                 [amount],
@@ -285,8 +286,7 @@ impl ApplyContext<'_, '_> {
                 format!("the bank rejects the recall {id} ({})", rejection.reason)
             }
             (Some(file), BankStatus::Rejected(rejection))
-                if rejection.cause == Cause::Duplicate
-                    && !planted!(self.mutant, DuplicateFails) =>
+                if rejection.cause == Cause::Duplicate && !planted!("duplicate-fails") =>
             {
                 // The bank rejects only the second copy, which proves that it has the first. Failing the payouts would
                 // invite a retry that pays them twice.
@@ -358,7 +358,7 @@ impl ApplyContext<'_, '_> {
         };
         if is_new {
             attempt.more.recall = Some(state);
-            if state == RecallState::Refused
+            if state == RecallState::Rejected
                 && attempt.status <= Status::Settled
                 && !attempt.is(Mark::Explained)
             {
@@ -373,7 +373,7 @@ impl ApplyContext<'_, '_> {
     }
 
     /// Records a bank response file, and retries the unmatched lines that it may have explained.
-    pub(super) fn record_response(&mut self, response: &Answer) -> Applied<Done> {
+    pub(super) fn record_response(&mut self, response: &ImportedResponse) -> Applied<Done> {
         self.change.concerns(&response.name);
         let source = Source {
             name: &response.name,

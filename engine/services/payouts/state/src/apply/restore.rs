@@ -6,7 +6,7 @@ use crate::{
     ids,
     interlock::DAY,
     store::{self, kind},
-    types::{FileState, time},
+    types::{FileState, Status, time},
 };
 use holdfast_tables::SqlError;
 
@@ -37,9 +37,15 @@ impl ApplyContext<'_, '_> {
         if !std::mem::take(&mut self.control.is_restored) {
             return Ok(());
         }
-        let sql = "UPDATE payouts_attempts SET needs = 1, status = min(status, 1), since = ?2, more = json_remove(more, '$.approvals') \
-                   WHERE due IS NOT NULL AND status <= 2 AND needs = 0 AND earliest <= ?1";
-        match self.change.execute(sql, [self.now / DAY + DAYS_AHEAD, self.now])? {
+        let sql = "UPDATE payouts_attempts SET needs = 1, status = min(status, ?3), since = ?2, more = json_remove(more, '$.approvals') \
+                   WHERE due IS NOT NULL AND status <= ?4 AND needs = 0 AND earliest <= ?1";
+        let values = [
+            self.now / DAY + DAYS_AHEAD,
+            self.now,
+            Status::AwaitingApproval as i64,
+            Status::Approved as i64,
+        ];
+        match self.change.execute(sql, values)? {
             0 => Ok(()),
             on_hold => self.record_finding(format!(
                 "{on_hold} payouts may have left after the restored backup was taken. Since {} they await an approval: approve those that the \

@@ -133,7 +133,7 @@ fn rejection(nacha::Rejection { code, record, .. }: nacha::Rejection) -> Fact {
             amount: Some(amount.cast_signed()),
             ..About::default()
         },
-        news: BankStatus::Rejected(Rejection {
+        status: BankStatus::Rejected(Rejection {
             reason,
             cause: Cause::Other,
         }),
@@ -188,7 +188,7 @@ fn fact(
         )),
         NoticeKind::Forward => Fact::Attempt {
             about: about(Some(amount)),
-            news: BankStatus::Received,
+            status: BankStatus::Received,
         },
         NoticeKind::Return { code, information } => {
             let known = nacha::return_reason(&code);
@@ -212,7 +212,7 @@ fn fact(
                     returned_on: settled,
                     ..about(Some(amount))
                 },
-                news: BankStatus::Returned(Rejection { reason, cause }),
+                status: BankStatus::Returned(Rejection { reason, cause }),
             }
         }
         NoticeKind::Change { code, correction } => Fact::Corrected {
@@ -233,7 +233,7 @@ fn fact(
         },
         NoticeKind::Dishonored { code }
         | NoticeKind::Contested { code }
-        | NoticeKind::RefusedChange { code } => Fact::Odd(format!(
+        | NoticeKind::RejectedChange { code } => Fact::Odd(format!(
             "in line {line}, banks dispute the answer to the entry {trace:015} ({code}). Ask the bank where the money is"
         )),
     }

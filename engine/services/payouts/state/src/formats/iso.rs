@@ -111,7 +111,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
         Body::Payments(all) => {
             let received = |item: iso::Payment| Fact::Attempt {
                 about: about(item.refs, Some(item.money.amount)),
-                news: BankStatus::Received,
+                status: BankStatus::Received,
             };
             all.into_iter().map(received).collect()
         }
@@ -124,7 +124,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
         Body::Resolutions(all) => {
             let state = |verdict| match verdict {
                 Verdict::Accepted => RecallState::Accepted,
-                Verdict::Refused => RecallState::Refused,
+                Verdict::Rejected => RecallState::Rejected,
                 Verdict::Pending => RecallState::Requested,
             };
             let resolved = |mut item: iso::Resolution| {
@@ -223,7 +223,7 @@ fn status(report: iso::Status) -> Option<Fact> {
             about.amount = None;
             return Some(Fact::Recall {
                 about,
-                state: RecallState::Refused,
+                state: RecallState::Rejected,
                 reason: rejection(report.reason).reason,
             });
         }
@@ -259,7 +259,7 @@ fn status(report: iso::Status) -> Option<Fact> {
     if is_of_one {
         return Some(Fact::Attempt {
             about,
-            news: update,
+            status: update,
         });
     }
 
@@ -277,7 +277,7 @@ fn status(report: iso::Status) -> Option<Fact> {
             {
                 rejection.cause = Cause::Other;
             }
-            Some(Fact::File { id, news: update })
+            Some(Fact::File { id, status: update })
         }
     }
 }
@@ -302,7 +302,7 @@ fn returned(payment: iso::Return) -> Fact {
         }
         _ => Fact::Attempt {
             about,
-            news: BankStatus::Returned(rejection(payment.reason)),
+            status: BankStatus::Returned(rejection(payment.reason)),
         },
     }
 }

@@ -7,18 +7,18 @@ pub mod statement;
 
 use crate::{
     fact::Fact,
-    store::{self, Attempt, FileRow, select_attempts},
+    select_attempts,
+    store::{self, Attempt, FileRow},
     types::{Format, Payee, word},
 };
 use data_encoding::HEXLOWER;
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
-use holdfast_bank_state::statement::{File, Options, StatementError, is_statement};
 use holdfast_money::Currency;
+use holdfast_nacha::WriteError;
+use holdfast_statement::{File, Options, StatementError, is_statement};
 use holdfast_tables::{Reader, SqlError};
 use ring::digest::{SHA256, digest};
 use std::io::{self, Read, Write};
-
-pub use holdfast_nacha::WriteError;
 
 /// The remedy for a rejection that identifies no payout.
 pub(crate) const UNIDENTIFIED_REMEDY: &str = "Ask the bank which payouts it will not pay, and run `engine payouts resolve ID failed` or \
@@ -26,20 +26,26 @@ pub(crate) const UNIDENTIFIED_REMEDY: &str = "Ask the bank which payouts it will
 
 /// An attempt as it appears in a file.
 pub struct Item {
+    /// The attempt.
     pub attempt: Attempt,
+    /// The payee.
     pub payee: Payee,
+    /// The text for the recipient.
     pub reference: Option<String>,
 }
 
 /// All inputs for writing a file.
 pub struct Draft {
+    /// The file.
     pub file: FileRow,
+    /// Its attempts.
     pub items: Vec<Item>,
     /// For a recall, the file that contained the attempt.
     pub original: Option<FileRow>,
 }
 
 impl Draft {
+    /// Reads the attempts of a file.
     pub fn read(tables: Reader<'_>, file: FileRow) -> Result<Draft, SqlError> {
         let attempts = match &file.recalls {
             Some((attempt, _)) => store::attempt(tables, *attempt)?.into_iter().collect(),
@@ -99,6 +105,7 @@ impl Draft {
     }
 }
 
+/// Decompresses the stored content of a file.
 pub fn inflate(deflated: &[u8]) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     DeflateDecoder::new(deflated)
@@ -113,7 +120,9 @@ pub fn hash(bytes: &[u8]) -> String {
 
 /// A parsed bank response.
 pub struct ParsedResponse {
+    /// The name of the format, such as pain.002.
     pub format: String,
+    /// The facts, in file order.
     pub facts: Vec<Fact>,
     /// The errors of skipped records.
     pub faults: Vec<String>,
@@ -121,6 +130,7 @@ pub struct ParsedResponse {
 
 /// A parsed file from a bank.
 pub enum Response {
+    /// Status reports, returns or corrections.
     Facts(ParsedResponse),
     /// Statements, which go to the bank book.
     Statements(Vec<File>),
@@ -129,20 +139,27 @@ pub enum Response {
 /// The reason why a file from a bank cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseError {
+    /// The file is empty.
     #[error("it is empty")]
     Empty,
+    /// The archive has no statements.
     #[error("it is an archive without statements: unpack it first")]
     Archive,
+    /// The format is unknown.
     #[error(
         "it is neither an ACH file nor a message of ISO 20022, such as pain.002, nor a statement in camt, MT940, BAI2 or OFX"
     )]
     UnknownFormat,
+    /// A statement is too far into its envelope to be recognised.
     #[error("the statement starts too far into its envelope")]
     EmbeddedStatement,
+    /// The ACH file is invalid.
     #[error(transparent)]
     Ach(#[from] holdfast_nacha::Fault),
+    /// The ISO 20022 message is invalid.
     #[error(transparent)]
     Iso20022(#[from] holdfast_iso20022::Fault),
+    /// The statement is invalid.
     #[error(transparent)]
     Statement(#[from] StatementError),
 }
@@ -153,7 +170,7 @@ pub fn read(bytes: &[u8]) -> Result<Response, ParseError> {
         return read_facts(bytes).map(Response::Facts);
     }
     // Only CSV, which is not accepted here, can lack its currency.
-    let files = holdfast_bank_state::statement::read(bytes, &Options::new(Currency::EUR));
+    let files = holdfast_statement::read(bytes, &Options::new(Currency::EUR));
     Ok(Response::Statements(files?))
 }
 

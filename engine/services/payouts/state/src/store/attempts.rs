@@ -7,19 +7,25 @@
 use super::{column, json};
 use crate::{
     check::Hold,
-    command::{Applied, PayoutSpec, not_found},
+    command::PayoutSpec,
     ids::{self, SPAN},
     types::{Payee, Reason, RecallState, Status},
 };
-use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use holdfast_tables::{
+    Change, Reader, Row, SqlError, params,
+    rejection::{Applied, not_found},
+};
 use serde::{Deserialize, Serialize};
 
 /// A payout as originally requested, with its id and its payee.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Ordered {
+    /// The request.
     #[serde(rename = "wish")]
     pub spec: PayoutSpec,
+    /// The API key that created it.
     pub maker: String,
+    /// The id of the list that it was imported from.
     #[serde(skip)]
     pub list: Option<String>,
 }
@@ -31,7 +37,7 @@ impl Ordered {
     }
 }
 
-/// A bit of an attempt's `marks`. SQL statements also hard-code these values.
+/// A bit of an attempt's `marks`.
 #[derive(Clone, Copy, Debug)]
 pub enum Mark {
     /// This is the current attempt, whose status is the payout's status.
@@ -75,10 +81,13 @@ pub struct More {
     /// The rules that require approvals.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<String>,
+    /// The API keys that have approved it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub approvals: Vec<String>,
+    /// The reason for its status.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
+    /// The state of its recall.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recall: Option<RecallState>,
     /// The reasons for current and past holds.
@@ -95,23 +104,37 @@ pub struct More {
 /// An attempt, with the code and the source of its order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
+    /// [`SPAN`] times the payout's row id, plus the attempt's number.
     pub id: i64,
+    /// The status.
     pub status: Status,
+    /// The time of the last status change, in seconds since the Unix epoch.
     pub since: i64,
+    /// The rail id.
     pub rail: String,
+    /// The amount, in minor units.
     pub amount: i64,
+    /// The fee, in minor units.
     pub fee: i64,
     /// The number of approvals still required.
     pub needs: u32,
     /// The first banking day on which it may be sent, or 0.
     pub earliest: i64,
+    /// The time by which the next step is due, if there is one.
     pub due: Option<i64>,
+    /// The expected day of arrival, in days since 1970.
     pub arrives: i64,
+    /// The row id of its file.
     pub file: Option<i64>,
+    /// The ACH trace number.
     pub trace: Option<i64>,
+    /// The bits of its [marks](Mark).
     pub marks: i64,
+    /// The rarely set fields.
     pub more: More,
+    /// The payout's code.
     pub code: String,
+    /// The ledger account that pays.
     pub source: String,
 }
 
@@ -125,7 +148,6 @@ macro_rules! select_attempts {
 
 impl Status {
     /// Reads a column.
-    #[doc(hidden)]
     pub fn from_row(row: &Row<'_>, at: usize) -> Result<Status, SqlError> {
         let number: u8 = row.get(at)?;
         Status::ALL
@@ -136,6 +158,7 @@ impl Status {
 }
 
 impl Attempt {
+    /// Reads a row of a `select_attempts!` query.
     pub fn from_row(row: &Row<'_>) -> Result<Attempt, SqlError> {
         let has_more = row.get_ref(13)?.as_str().is_ok();
         Ok(Attempt {
@@ -162,22 +185,27 @@ impl Attempt {
         })
     }
 
+    /// Returns the row id of its payout.
     pub fn payout_row_id(&self) -> i64 {
         self.id / SPAN
     }
 
+    /// Returns the id by which the bank knows it.
     pub fn end_to_end(&self) -> String {
         ids::end_to_end(&self.code, self.id)
     }
 
+    /// Returns whether it has a mark.
     pub fn is(&self, mark: Mark) -> bool {
         self.marks & mark as i64 != 0
     }
 
+    /// Sets a mark.
     pub fn mark(&mut self, mark: Mark) {
         self.marks |= mark as i64;
     }
 
+    /// Clears a mark.
     pub fn unmark(&mut self, mark: Mark) {
         self.marks &= !(mark as i64);
     }
@@ -193,6 +221,7 @@ impl Attempt {
         !self.status.is_unpaid() || self.is_in_doubt() || has_left && !self.is(Mark::CameBack)
     }
 
+    /// Returns its own payee, or else the order's.
     pub fn payee<'a>(&'a self, ordered: &'a Ordered) -> &'a Payee {
         self.more.payee.as_ref().unwrap_or(&ordered.spec.payee)
     }
@@ -201,6 +230,7 @@ impl Attempt {
         (self.more != More::default()).then(|| json(&self.more))
     }
 
+    /// Stores a new attempt.
     pub fn insert(&self, change: &Change<'_>) -> Result<(), SqlError> {
         let sql = "INSERT OR FAIL INTO payouts_attempts VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, NULL, NULL, ?11, ?12)";
         let Attempt {
@@ -237,6 +267,7 @@ impl Attempt {
             .map(drop)
     }
 
+    /// Stores the fields that can change.
     pub fn update(&self, change: &Change<'_>) -> Result<(), SqlError> {
         let sql = "UPDATE OR FAIL payouts_attempts SET status = ?2, since = ?3, needs = ?4, due = ?5, arrives = ?6, marks = ?7, more = ?8 WHERE id = ?1";
         let Attempt {
@@ -266,6 +297,7 @@ impl Attempt {
     }
 }
 
+/// Reads an attempt.
 pub fn attempt(tables: Reader<'_>, id: i64) -> Result<Option<Attempt>, SqlError> {
     tables.first(select_attempts!("WHERE a.id = ?1"), [id], Attempt::from_row)
 }
@@ -281,11 +313,13 @@ pub fn attempts_of(tables: Reader<'_>, row_id: i64) -> Result<Vec<Attempt>, SqlE
 
 /// A filter for the approved attempts of a rail that are eligible for the next file.
 pub struct Waiting<'a> {
+    /// The rail id.
     pub rail: &'a str,
     /// The latest departure time.
     pub until: i64,
     /// The banking day of the file.
     pub day: i64,
+    /// The current time, in seconds since the Unix epoch.
     pub now: i64,
 }
 
@@ -297,7 +331,7 @@ pub fn waiting(
     limit: usize,
 ) -> Result<Vec<Attempt>, SqlError> {
     let sql = select_attempts!(
-        "WHERE a.status = 2 AND a.rail = ?1 AND a.due <= ?2 AND (a.due, a.id) > (?3, ?4) AND (a.earliest <= ?5 OR a.due <= ?6) \
+        "WHERE a.status = ?8 AND a.rail = ?1 AND a.due <= ?2 AND (a.due, a.id) > (?3, ?4) AND (a.earliest <= ?5 OR a.due <= ?6) \
          ORDER BY a.due, a.id LIMIT ?7"
     );
     let values = params![
@@ -307,17 +341,20 @@ pub fn waiting(
         after.1,
         which.day,
         which.now,
-        limit as i64
+        limit as i64,
+        Status::Approved as i64
     ];
     tables.all(sql, values, Attempt::from_row)
 }
 
 /// Reads a held attempt that blocks a file from being sent.
 pub fn on_hold_in_file(tables: Reader<'_>, file: i64) -> Result<Option<Attempt>, SqlError> {
-    let sql = select_attempts!("WHERE a.file = ?1 AND a.status = 3 AND a.marks & 2048 LIMIT 1");
-    tables.first(sql, [file], Attempt::from_row)
+    let sql = select_attempts!("WHERE a.file = ?1 AND a.status = ?2 AND a.marks & ?3 LIMIT 1");
+    let values = [file, Status::Batched as i64, Mark::OnHold as i64];
+    tables.first(sql, values, Attempt::from_row)
 }
 
+/// Returns the row id of the payout with this code.
 pub fn row_id_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError> {
     tables.first(
         "SELECT place FROM payouts_orders WHERE code = ?1",
@@ -326,6 +363,7 @@ pub fn row_id_of(tables: Reader<'_>, code: &str) -> Result<Option<i64>, SqlError
     )
 }
 
+/// Finds the attempt with this end-to-end id.
 pub fn attempt_by_end_to_end(tables: Reader<'_>, text: &str) -> Result<Option<Attempt>, SqlError> {
     let Some((code, number)) = ids::split_end_to_end(text) else {
         return Ok(None);
@@ -333,6 +371,7 @@ pub fn attempt_by_end_to_end(tables: Reader<'_>, text: &str) -> Result<Option<At
     row_id_of(tables, &code)?.map_or(Ok(None), |row_id| attempt(tables, row_id * SPAN + number))
 }
 
+/// Reads the order of the payout with this row id.
 pub fn ordered(tables: Reader<'_>, row_id: i64) -> Result<Ordered, SqlError> {
     tables.one(
         "SELECT body, list FROM payouts_orders WHERE place = ?1",

@@ -15,8 +15,11 @@ pub enum Book {
     Suspense,
     /// The default source account for payouts.
     Owed,
+    /// The fees that payouts earn.
     Fees,
+    /// The bank's charges.
     BankFees,
+    /// The opening balances.
     Opening,
 }
 
@@ -56,21 +59,29 @@ impl Book {
 /// The purpose of an entry. It is stored as its number, and the transfer id is derived from its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
+    /// Reserves the amount.
     Reserve = 0,
+    /// Posts the reservation.
     Post = 1,
+    /// Voids the reservation.
     Void = 2,
+    /// Charges the fee.
     Fee = 3,
+    /// Refunds the fee.
     FeeBack = 4,
+    /// The funds have come back.
     Return = 5,
     /// Reverses a payout that counted as settled but whose file was withdrawn.
     Withdrawal = 6,
     /// The bank paid an attempt that had already been ended locally.
     Late = 7,
+    /// Books a statement line.
     Line = 8,
     /// Moves a line out of suspense.
     Assignment = 9,
     /// The bank deducted charges from a line.
     Charge = 10,
+    /// Books an opening balance.
     Opening = 11,
     /// Reverses an entry on its date, because a statement shows another date.
     Unbook = 12,
@@ -96,6 +107,7 @@ impl Step {
         (Step::Rebook, "rebook"),
     ];
 
+    /// Returns the name from which transfer ids are derived.
     pub fn name(self) -> &'static str {
         Step::ALL[self as usize].1
     }
@@ -106,17 +118,28 @@ impl Step {
     }
 }
 
+/// A transfer for the ledger.
 #[derive(Clone, Debug)]
 pub struct Entry {
+    /// The position in the order of booking.
     pub sequence: i64,
+    /// The time, in seconds since the Unix epoch.
     pub time: i64,
+    /// The end-to-end id of its attempt, or the id of its line.
     pub subject: String,
+    /// The purpose.
     pub step: Step,
+    /// The ledger account to debit.
     pub debit: String,
+    /// The ledger account to credit.
     pub credit: String,
+    /// The amount, in minor units.
     pub amount: i64,
+    /// The currency.
     pub currency: Currency,
+    /// The id of its attempt.
     pub attempt: Option<i64>,
+    /// Whether the ledger has rejected it.
     pub is_rejected: bool,
 }
 

@@ -2,33 +2,49 @@
 
 use super::{column, json};
 use crate::{
-    command::{Applied, not_found},
     rails::Leaving,
     types::{Account, Amount, File, FileState, Format, Scheme, time},
 };
 use holdfast_money::{Currency, Date};
-use holdfast_tables::{Change, Reader, Row, SqlError, params};
+use holdfast_tables::{
+    Change, Reader, Row, SqlError, params,
+    rejection::{Applied, not_found},
+};
 use serde::{Deserialize, Serialize};
 
 /// A payment file, with all inputs for writing it except its attempts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FileRow {
+    /// The row id.
     #[serde(skip)]
     pub row_id: i64,
+    /// The id.
     pub id: String,
+    /// The state.
     pub state: FileState,
     /// The time of the last state change.
     pub since: i64,
+    /// The time of creation, in seconds since the Unix epoch.
     pub created: i64,
+    /// The rail id.
     pub rail: String,
+    /// The payment scheme.
     pub scheme: Scheme,
+    /// The file format.
     pub format: Format,
+    /// The bank account, as it was then.
     pub account: Account,
+    /// The currency.
     pub currency: Currency,
+    /// The number of payouts.
     pub payouts: u32,
+    /// Their total, in minor units.
     pub total: i64,
+    /// Its dates.
     pub leaving: Leaving,
+    /// Whether the bank is asked to book it as one line.
     pub batch_booking: bool,
+    /// The description of its batch.
     pub description: Option<String>,
     /// For a balanced ACH file, the first of the two trace numbers that its offset entries may have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,6 +56,7 @@ pub struct FileRow {
     pub modifier: u32,
     /// For a recall, the attempt id and the reason code.
     pub recalls: Option<(i64, String)>,
+    /// The file name, once the content is written.
     pub name: Option<String>,
     /// The number of times an operator has reported the file as lost.
     pub round: u32,
@@ -48,6 +65,7 @@ pub struct FileRow {
 }
 
 impl FileRow {
+    /// Reads the columns `place` and `body`.
     pub fn from_row(row: &Row<'_>) -> Result<FileRow, SqlError> {
         Ok(FileRow {
             row_id: row.get(0)?,
@@ -64,6 +82,7 @@ impl FileRow {
         }
     }
 
+    /// Stores a new file, and sets its row id.
     pub fn insert(&mut self, change: &Change<'_>) -> Result<(), SqlError> {
         // Matching by total is needed only for files with several payouts, and for ACH files, whose payouts are rarely
         // identified on statements.
@@ -77,6 +96,7 @@ impl FileRow {
         Ok(())
     }
 
+    /// Stores the changes.
     pub fn update(&self, change: &Change<'_>) -> Result<(), SqlError> {
         change
             .execute(
@@ -86,6 +106,7 @@ impl FileRow {
             .map(drop)
     }
 
+    /// Converts it to the API's type.
     pub fn view(self) -> File {
         File {
             date: self.date(),
@@ -102,6 +123,7 @@ impl FileRow {
     }
 }
 
+/// Reads the file with this row id.
 pub fn file(tables: Reader<'_>, row_id: i64) -> Result<FileRow, SqlError> {
     tables.one(
         "SELECT place, body FROM payouts_files WHERE place = ?1",
@@ -118,6 +140,7 @@ pub(crate) fn file_by_id(tables: Reader<'_>, id: &str) -> Result<Option<FileRow>
     )
 }
 
+/// Reads the file with this id, or rejects the command.
 pub fn find_file(tables: Reader<'_>, id: &str) -> Applied<FileRow> {
     file_by_id(tables, id)?.ok_or_else(|| {
         not_found(format!(
@@ -133,6 +156,7 @@ pub fn files_in(
     after: i64,
     limit: i64,
 ) -> Result<Vec<FileRow>, SqlError> {
+    // `state < 3` is the condition of the partial index, which SQLite uses only for a literal.
     let sql = "SELECT place, body FROM payouts_files WHERE state < 3 AND state = ?1 AND place > ?2 ORDER BY place LIMIT ?3";
     tables.all(sql, [state as i64, after, limit], FileRow::from_row)
 }

@@ -4,7 +4,6 @@ mod attempts;
 mod entries;
 mod files;
 
-pub use crate::select_attempts;
 pub use attempts::{
     Attempt, Mark, More, Ordered, Waiting, attempt, attempt_by_end_to_end, attempts_of, find,
     on_hold_in_file, ordered, row_id_of, waiting,
@@ -14,7 +13,7 @@ pub(crate) use files::file_by_id;
 pub use files::{FileRow, content, file, files_in, find_file};
 
 use crate::types::{Notice, Payee, Record};
-use holdfast_bank_state::Totals;
+use holdfast_bank_state::account::Totals;
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -42,11 +41,14 @@ pub mod kind {
     pub const HOLD_REASON: &str = "held";
 }
 
-/// States of a statement line. `SUSPECT` refers to a payout or file but does not match it; `FOREIGN` is any other
-/// unmatched line.
-pub(crate) mod line_state {
+/// States of a statement line.
+pub mod line_state {
+    /// It refers to a payout or a file, but does not match it.
     pub const SUSPECT: i64 = 0;
+    /// It is unmatched for any other reason.
     pub const FOREIGN: i64 = 1;
+    /// It is matched or assigned. Statements select the states below it with the literal `state < 2`, so that SQLite uses
+    /// the partial index.
     pub const MATCHED: i64 = 2;
     /// A notification line that has been resolved. The corresponding statement line is still booked.
     pub const DISMISSED: i64 = 3;
@@ -55,9 +57,10 @@ pub(crate) mod line_state {
 /// A summary of the statements of an account that were imported before data version 20.
 #[derive(Clone, Copy, Debug, Default, Serialize, serde::Deserialize)]
 pub struct Statements {
-    /// The opening balance of the earliest statement, and the closing balance of the latest.
-    pub opening: Option<crate::fact::Balance>,
-    pub closing: Option<crate::fact::Balance>,
+    /// The opening balance of the earliest statement.
+    pub opening: Option<holdfast_bank_state::account::Balance>,
+    /// The closing balance of the latest statement.
+    pub closing: Option<holdfast_bank_state::account::Balance>,
     /// The sum of all lines.
     pub lines: i64,
 }
@@ -74,7 +77,7 @@ impl From<Statements> for Totals {
 
 /// Returns the summary of an account's statements, and the sum of the lines after its latest closing balance.
 pub fn totals(tables: Reader<'_>, account: &str) -> Result<(Totals, i64), SqlError> {
-    match holdfast_bank_state::totals(tables, account)? {
+    match holdfast_bank_state::account::totals(tables, account)? {
         Some(totals) => Ok(totals),
         None => {
             let old: Option<Statements> = note(tables, kind::STATEMENTS, account)?;
@@ -88,10 +91,14 @@ pub fn totals(tables: Reader<'_>, account: &str) -> Result<(Totals, i64), SqlErr
 pub struct OpenLine {
     /// The id of our account.
     pub account: String,
+    /// The booking.
     pub line: crate::fact::Line,
-    pub why: String,
+    /// The reason why it is unmatched.
+    #[serde(rename = "why")]
+    pub reason: String,
 }
 
+/// Encodes a value as JSON.
 pub fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("plain data encodes")
 }
@@ -106,6 +113,7 @@ pub fn column<T: DeserializeOwned>(row: &Row<'_>, at: usize) -> Result<T, SqlErr
         .map_err(|error| failed(error.into()))
 }
 
+/// Reads a note or a record of any kind.
 pub fn note<T: DeserializeOwned>(
     tables: Reader<'_>,
     kind: &str,
@@ -140,6 +148,7 @@ pub(crate) fn delete_note(change: &Change<'_>, kind: &str, id: &str) -> Result<b
     )? > 0)
 }
 
+/// Reads a record.
 pub fn record<R: Record>(tables: Reader<'_>, id: &str) -> Result<Option<R>, SqlError> {
     note(tables, R::KIND, id)
 }

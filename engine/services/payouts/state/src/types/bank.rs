@@ -70,7 +70,7 @@ pub struct File {
 /// A bank response file and the result of importing it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PayoutAnswer")]
-pub struct Answer {
+pub struct ImportedResponse {
     /// A hash of the content.
     pub id: String,
     /// The file name.
@@ -111,7 +111,8 @@ pub struct BankLine {
     /// Whether the line is from a notification rather than a statement. Only statement lines are booked.
     pub is_notification: bool,
     /// The reason why the line is unmatched.
-    pub why: String,
+    #[serde(rename = "why")]
+    pub reason: String,
     /// The candidate payouts and files, most likely first.
     pub candidates: Vec<Candidate>,
 }
@@ -164,7 +165,7 @@ pub struct Reconciliation {
     pub suspense: Amount,
 }
 
-impl Answer {
+impl ImportedResponse {
     /// Formats the result as human-readable text.
     pub fn text(&self) -> String {
         let head = format!(

@@ -9,7 +9,7 @@ mod records;
 
 pub use amount::Amount;
 pub use bank::{
-    Answer, BankLine, Candidate, File, FileState, FileVerdict, Finding, Reconciliation,
+    BankLine, Candidate, File, FileState, FileVerdict, Finding, ImportedResponse, Reconciliation,
 };
 pub use payee::Payee;
 pub use payout::{
@@ -20,23 +20,19 @@ pub use records::{
     Webhook,
 };
 
-#[doc(hidden)]
 pub use error::{FieldError, ValidationError};
 pub(crate) use payee::with_payee;
-#[doc(hidden)]
 pub use payee::{check_id, normalize_field, normalize_text};
 
 use serde::Serialize;
 
 /// Returns the JSON name of an enum variant.
-#[doc(hidden)]
 pub fn word(value: &impl Serialize) -> String {
     let value = serde_json::to_value(value).expect("a variant encodes");
     value.as_str().unwrap_or_default().to_owned()
 }
 
 /// Formats a Unix time in seconds as RFC 3339.
-#[doc(hidden)]
 pub fn time(seconds: i64) -> String {
     let nanos = seconds.max(0).cast_unsigned().saturating_mul(1_000_000_000);
     holdfast_units::time::format(nanos)

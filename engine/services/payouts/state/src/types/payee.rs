@@ -71,7 +71,6 @@ with_payee! {
 
 impl Payee {
     /// Validates and normalizes each field. Empty strings are kept.
-    #[doc(hidden)]
     pub fn normalized(mut self) -> Result<Payee, ValidationError> {
         normalize_field("iban", &mut self.iban, banking::iban)?;
         normalize_field("bic", &mut self.bic, banking::bic)?;
@@ -92,7 +91,6 @@ impl Payee {
     }
 
     /// Validates and normalizes only the name and the address.
-    #[doc(hidden)]
     pub fn normalized_texts(mut self) -> Result<Payee, ValidationError> {
         normalize_field("name", &mut self.name, normalize_text)?;
         normalize_field("street", &mut self.street, normalize_text)?;
@@ -188,7 +186,6 @@ impl Payee {
 }
 
 /// Validates and normalizes a field, unless it is missing or empty. The error names the field.
-#[doc(hidden)]
 pub fn normalize_field<E: Into<FieldError>>(
     name: &'static str,
     member: &mut Option<String>,
@@ -204,7 +201,6 @@ pub fn normalize_field<E: Into<FieldError>>(
 }
 
 /// Collapses text to a single line, and checks its length.
-#[doc(hidden)]
 pub fn normalize_text(text: &str) -> Result<String, FieldError> {
     let words = text.split(|letter: char| letter.is_whitespace() || letter.is_control());
     let line = words
@@ -218,7 +214,6 @@ pub fn normalize_text(text: &str) -> Result<String, FieldError> {
 }
 
 /// Validates an id.
-#[doc(hidden)]
 pub fn check_id(id: &str) -> Result<(), ValidationError> {
     let is_good = |letter: char| letter.is_alphanumeric() || "-_.:/@#+ ".contains(letter);
     let has_ends = id.starts_with(char::is_alphanumeric) && !id.ends_with(' ');

@@ -129,7 +129,6 @@ pub struct Reason {
 
 impl Reason {
     /// Creates a reason without a code.
-    #[doc(hidden)]
     pub fn words(text: impl Into<String>) -> Reason {
         Reason {
             code: None,
@@ -157,7 +156,8 @@ pub enum RecallState {
     /// The recipient's bank accepted the recall. The payout counts as returned once the funds arrive.
     Accepted,
     /// The recipient's bank rejected the recall.
-    Refused,
+    #[serde(rename = "refused")]
+    Rejected,
 }
 
 /// The outcome of an attempt, as confirmed by an operator with the bank.

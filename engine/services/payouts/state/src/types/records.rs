@@ -212,9 +212,8 @@ impl Record for Rail {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PayoutRail")]
-#[non_exhaustive]
 pub struct RailRecord {
-    /// The fields of all data versions. [`Rail`] is released and exhaustive, so it cannot grow.
+    /// The fields of all data versions.
     #[serde(flatten, deserialize_with = "with_path")]
     pub base: Rail,
     /// The fields that need data version 20.
@@ -224,7 +223,6 @@ pub struct RailRecord {
 
 /// The variants of a rail's files that some banks require.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RailOptions {
     /// Whether each ACH batch has an offset entry that debits your account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -307,8 +305,8 @@ pub struct Rule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvers: Option<Vec<String>>,
     /// Whether matching payouts are rejected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refuse: Option<bool>,
+    #[serde(rename = "refuse", default, skip_serializing_if = "Option::is_none")]
+    pub reject: Option<bool>,
 }
 
 impl Record for Rule {

@@ -1,6 +1,6 @@
 //! Protects the lines that two services imported separately before data version 20.
 
-use crate::{account, apply::MAX_SHIFT, line::format_bit};
+use holdfast_bank_state::{account, apply::MAX_SHIFT, line::format_bit};
 use holdfast_money::{Currency, Date};
 use holdfast_tables::{
     Reader, params,

@@ -1,17 +1,19 @@
-//! Imports and matches bank lines as data version 19 did, for old logs and for clusters that still have old members.
+//! Imports and matches bank lines as data version 19 did, to replay old logs.
 //! These rules must not change. The current ones are in [`evidence`](super::evidence).
 
 use super::{ApplyContext, payments::unsettled, references::MAX_SUGGESTED};
 use crate::{
-    Mutant,
-    command::{Applied, conflict, invalid, not_found},
     store::{self, InvoiceRow, folded, json, word},
     types::{BankLine, Customer, LineState},
 };
-use holdfast_bank_state::{participant::Offer, statement::Line, text::key};
-use holdfast_invoice::{Currency, Number};
+use holdfast_bank_state::{participant::Offer, text::key};
+use holdfast_money::{Currency, Number};
 use holdfast_planted::planted;
-use holdfast_tables::{SqlError, params};
+use holdfast_statement::Line;
+use holdfast_tables::{
+    SqlError, params,
+    rejection::{Applied, conflict, invalid, not_found},
+};
 
 /// The maximum number of invoices with a matching amount to examine.
 const MAX_EQUAL: i64 = 200;
@@ -32,7 +34,7 @@ impl ApplyContext<'_, '_> {
     pub(super) fn import(&mut self, lines: Vec<BankLine>) -> Applied<usize> {
         let mut new = 0;
         for mut line in lines {
-            if planted!(self.mutant, StatementLineAgain) {
+            if planted!("statement-line-again") || planted!("bank-line-again") {
                 line.id += &self.now.to_string();
             }
             let currency = *line
