@@ -225,7 +225,8 @@ mod tests {
             changes in prop::collection::vec((0..10_000_000u64, -MAX_DRIFT_PPM..=MAX_DRIFT_PPM), 1..30),
         ) {
             let mut clock = clock(0, 0);
-            let (mut now, mut last) = (0, Moment::ORIGIN);
+            let mut now = 0;
+            let mut last = Moment::ORIGIN;
             for (wait, drift) in changes {
                 now += wait;
                 let reading = clock.monotonic(now);

@@ -54,7 +54,8 @@ impl RareStates {
             let entry = &mut self.entries[index];
             entry.uses += 1;
             if at_ns < entry.at_ns {
-                (entry.plan, entry.at_ns) = (plan.clone(), at_ns);
+                entry.plan = plan.clone();
+                entry.at_ns = at_ns;
             }
         }
         self.entries.len() - before

@@ -20,19 +20,25 @@ const CLIENT_STREAMS: u64 = 1 << 36;
 
 /// A client of the cluster. A method that returns `None` has failed the run.
 pub struct TestClient {
+    /// The world of the run.
     pub world: World,
+    /// The client's machine.
     pub host: Host,
+    /// The client's own random stream.
     pub rng: SeededRng,
     /// One client per healthy node.
     pub clients: Vec<Client>,
+    /// The number of requests so far.
     pub requests: u64,
 }
 
 impl TestClient {
+    /// Creates a client. `number` selects its random stream.
     pub fn new(world: World, host: Host, number: u64) -> TestClient {
         let client = |endpoint| {
             let mut config = ClientConfig::single_attempt(vec![endpoint]);
-            (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+            config.connect_timeout = ATTEMPT;
+            config.attempt_timeout = ATTEMPT;
             Client::new(&host, config)
         };
         let endpoints = endpoints(world.plan().nodes);
@@ -50,6 +56,7 @@ impl TestClient {
         }
     }
 
+    /// Fails the run unless the condition holds.
     pub fn check(
         &self,
         holds: bool,
@@ -59,6 +66,7 @@ impl TestClient {
         check(&self.world, holds, property, message)
     }
 
+    /// Waits for a random time below `max_ms` milliseconds.
     pub async fn pause(&mut self, max_ms: u64) {
         self.host
             .sleep(Duration::from_millis(self.rng.range(1, max_ms)))

@@ -316,19 +316,19 @@ impl EventMenu {
 
     fn trigger(&self, rng: &mut SeededRng, point: &Point) -> Trigger {
         let is_torn = PRECEDE_WRITES.contains(&point.name) && rng.chance(0.4);
-        let (then, max_times) = match rng.range(0, 5) {
-            0 | 1 if point.supports == Supports::DelayAndFailure => (Reaction::Fail, 6),
-            0..=2 if point.supports >= Supports::Delay && !is_torn => {
-                let for_ns = rng.magnitude(MS, 3 * SECOND);
-                // Short delays come in long series.
-                (Reaction::Delay { for_ns }, (3 * SECOND / for_ns).min(40))
-            }
-            _ if is_torn => {
-                let operations = rng.magnitude(1, 60) as u32 - 1;
-                let for_ns = rng.magnitude(10 * MS, SECOND);
-                (Reaction::PowerCutDuringIo { operations, for_ns }, 6)
-            }
-            _ => (node_fault(rng), 2),
+        let drawn = rng.range(0, 5);
+        let (then, max_times) = if drawn <= 1 && point.supports == Supports::DelayAndFailure {
+            (Reaction::Fail, 6)
+        } else if is_torn {
+            let operations = rng.magnitude(1, 60) as u32 - 1;
+            let for_ns = rng.magnitude(10 * MS, SECOND);
+            (Reaction::PowerCutDuringIo { operations, for_ns }, 6)
+        } else if drawn <= 2 && point.supports >= Supports::Delay {
+            let for_ns = rng.magnitude(MS, 3 * SECOND);
+            // Short delays come in long series.
+            (Reaction::Delay { for_ns }, (3 * SECOND / for_ns).min(40))
+        } else {
+            (node_fault(rng), 2)
         };
         let mut trigger = Trigger::new(point.name, then);
         trigger.times = rng.magnitude(1, max_times + 1) as u32;
@@ -344,8 +344,10 @@ impl EventMenu {
     }
 
     fn supports(&self, action: &Action) -> bool {
+        if self.is_empty {
+            return false;
+        }
         match action {
-            _ if self.is_empty => false,
             Action::Restore { .. } => self.restores,
             Action::FaultyMember { fault, .. } => (self.allows_member_fault)(*fault),
             Action::On(_) | Action::StallGroup { .. } | Action::ProbeRestarts => self.has_cluster,
@@ -358,17 +360,19 @@ impl EventMenu {
     pub fn check(&self, events: &[Event]) -> Result<(), String> {
         let is_member_fault = |event: &Event| matches!(event.action, Action::FaultyMember { .. });
         for (index, Event { action, .. }) in events.iter().enumerate() {
-            let checked = match action {
-                Action::FaultyMember { .. } if events[..index].iter().any(is_member_fault) => {
+            let checked =
+                if is_member_fault(&events[index]) && events[..index].iter().any(is_member_fault) {
                     Err("a plan can have only one `faulty_member`".to_owned())
-                }
-                _ if !self.supports(action) => Err(format!(
-                    "this scenario does not support `{}`",
-                    action.name()
-                )),
-                Action::On(trigger) => trigger.chain().try_for_each(check_trigger),
-                _ => Ok(()),
-            };
+                } else if !self.supports(action) {
+                    Err(format!(
+                        "this scenario does not support `{}`",
+                        action.name()
+                    ))
+                } else if let Action::On(trigger) = action {
+                    trigger.chain().try_for_each(check_trigger)
+                } else {
+                    Ok(())
+                };
             checked.map_err(|problem| format!("events[{index}].action: {problem}"))?;
         }
         Ok(())

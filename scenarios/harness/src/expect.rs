@@ -3,14 +3,19 @@
 use holdfast_sim::check::Violation;
 use std::fmt::{Debug, Display};
 
+/// The result of a check.
 pub type Checked<T = ()> = Result<T, Violation>;
 
+/// Returns a violation of `property` unless the condition holds.
 pub fn require(holds: bool, property: &'static str, message: impl FnOnce() -> String) -> Checked {
-    holds
-        .then_some(())
-        .ok_or_else(|| Violation::new(property, message()))
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation::new(property, message()))
+    }
 }
 
+/// Returns a violation of `property` that names both values, unless they are equal.
 pub fn expect_equal<T: PartialEq + Debug>(
     property: &'static str,
     subject: impl Display,

@@ -67,8 +67,11 @@ fn encode_value(value: &Value) -> Vec<u8> {
 /// A decoded field: a scalar's bits, or the bytes of a string or message.
 #[derive(Clone, Copy)]
 pub struct Field<'a> {
+    /// The field number.
     pub number: u64,
+    /// The value of a scalar.
     pub bits: u64,
+    /// The contents of a string or message.
     pub bytes: &'a [u8],
 }
 
@@ -102,15 +105,18 @@ pub fn fields(mut message: &[u8]) -> impl Iterator<Item = Field<'_>> {
     })
 }
 
+/// Returns the first field with this number.
 pub fn find(message: &[u8], number: u64) -> Option<Field<'_>> {
     fields(message).find(|field| field.number == number)
 }
 
 impl Field<'_> {
+    /// Decodes a string.
     pub fn string(self) -> Value {
         String::from_utf8_lossy(self.bytes).into()
     }
 
+    /// Decodes a Boolean.
     pub fn boolean(self) -> Value {
         (self.bits != 0).into()
     }

@@ -19,26 +19,32 @@ const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// The time after the last fault within which every request must get a response.
 pub const RECOVERY: Duration = Duration::from_secs(60);
 
+/// A client that retries a request until some node responds.
 pub struct RestClient {
+    /// The world of the run.
     pub world: World,
     client: Client,
 }
 
+/// The response to a request.
 pub struct Response {
     /// Names the request in a violation.
     pub request: String,
     /// The body, as a string unless it is JSON, or the kind of rejection.
     pub result: Result<Value, ProblemKind>,
     detail: String,
+    /// The number of times that the request was sent.
     pub attempts: u32,
     /// Whether an earlier attempt had an unknown outcome, and so may still reach a node.
     pub has_lost_attempt: bool,
 }
 
+/// Returns a `GET` request.
 pub fn get(target: impl Into<String>) -> Call {
     Call::new(Method::GET, target, Effect::Read)
 }
 
+/// Returns a client that makes one short attempt per request.
 pub fn client(host: &Host, endpoints: Vec<String>, api_key: Option<ApiKey>) -> Client {
     let mut config = ClientConfig::single_attempt(endpoints);
     config.connect_timeout = ATTEMPT;
@@ -48,6 +54,7 @@ pub fn client(host: &Host, endpoints: Vec<String>, api_key: Option<ApiKey>) -> C
 }
 
 impl RestClient {
+    /// Creates a client of all nodes.
     pub fn new(world: &World, host: &Host, api_key: Option<ApiKey>) -> RestClient {
         RestClient {
             world: world.clone(),
@@ -94,6 +101,7 @@ impl RestClient {
         unreachable!("the attempts are unbounded")
     }
 
+    /// Sends a `GET` request.
     pub async fn get(&self, target: impl Into<String>) -> Checked<Response> {
         self.send(&get(target)).await
     }

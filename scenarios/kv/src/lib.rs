@@ -85,6 +85,7 @@ impl Scenario for RaftKv {
 /// request.
 fn fault_free_plan(seed: u64) -> Plan {
     let mut plan = Plan::quiet(NAME, seed, 3, 2 * SECOND);
-    (plan.liveness_ns, plan.network.delay_min_ns) = (14 * SECOND, 3_000_000);
+    plan.liveness_ns = 14 * SECOND;
+    plan.network.delay_min_ns = 3_000_000;
     plan
 }

@@ -215,7 +215,8 @@ fn draw_tiny_limits(chosen: &mut Chosen, seed: u64) {
 /// Lowers the limits so that a few calls reach them.
 fn with_low_limits(mut chosen: Chosen) -> Chosen {
     let settings = &mut chosen.settings;
-    (settings.snapshot_entries, settings.keep_entries) = (3, 1);
+    settings.snapshot_entries = 3;
+    settings.keep_entries = 1;
     settings.hold_bytes = 1 << 10;
     chosen.segment_bytes = 1 << 10;
     chosen.watch_limit = chosen.watch_limit.min(2);

@@ -8,10 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 /// A machine that runs a user's program.
 #[derive(Clone)]
 pub struct Machine {
+    /// The world of the run.
     pub world: World,
+    /// The host of the machine's process.
     pub host: Host,
+    /// The host name.
     pub name: String,
+    /// The machine's number in the world.
     pub number: u32,
+    /// What its threads have reported.
     pub outbox: Arc<Mutex<Outbox>>,
 }
 
@@ -20,11 +25,14 @@ pub struct Machine {
 pub struct Outbox {
     /// The property and message of the first failure.
     pub failure: Option<(&'static str, String)>,
+    /// The jobs that wait for the simulator's thread.
     pub jobs: Vec<Box<dyn FnOnce() + Send>>,
+    /// Whether the program has returned.
     pub has_exited: bool,
 }
 
 impl Machine {
+    /// Returns whether it is a client, which the plan's faults do not target.
     pub fn is_client(&self) -> bool {
         self.number >= self.world.plan().nodes
     }
@@ -43,6 +51,7 @@ impl Machine {
         receiver.recv().expect("the simulator runs every job")
     }
 
+    /// Locks the outbox.
     pub fn outbox(&self) -> MutexGuard<'_, Outbox> {
         lock(&self.outbox)
     }

@@ -72,7 +72,9 @@ pub(crate) fn running_process() -> Option<&'static Process> {
 
 /// One incarnation of a machine's program. It is leaked, like the threads that it leaves behind when it is killed.
 pub struct Process {
+    /// The machine on which it runs.
     pub machine: Machine,
+    /// Its access to the simulated world.
     pub context: ProcessContext,
     /// Puts `tracing` events on the timeline, if one is recorded.
     pub(crate) logs: Option<Dispatch>,

@@ -21,10 +21,12 @@ pub struct Metadata {
 
 /// These take no time, and suffer no faults.
 impl SimDisk {
+    /// Returns the metadata of a file or directory.
     pub fn metadata(&self, path: &Path) -> io::Result<Metadata> {
         self.entry(path).map(|entry| self.metadata_of(entry))
     }
 
+    /// Returns the metadata of an open file.
     pub fn file_metadata(&self, file: FileId) -> io::Result<Metadata> {
         Ok(self.metadata_of(Entry::File(self.handle(file)?.inode)))
     }

@@ -5,10 +5,10 @@
 
 use super::{
     decode::{Decoder, End},
-    keepalive::KeepaliveTimer,
+    event_queue::Key,
 };
 use bytes::Bytes;
-use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker};
+use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, task::Waker, time::Duration};
 
 /// Maximum number of bytes in flight or unread in one direction of a stream.
 pub(super) const WINDOW: u64 = 64 * 1024;
@@ -39,6 +39,24 @@ pub(super) const SHORT_WRITE_ONE_IN: u64 = 16;
 pub(super) struct ConnectionKey {
     pub(super) slot: u32,
     pub(super) generation: u32,
+}
+
+/// The keepalive options of a socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Keepalive {
+    /// The time without a packet from the peer after which the first probe is sent.
+    pub idle: Duration,
+    /// The time between two probes.
+    pub interval: Duration,
+    /// The number of probes without a response after which the stream fails.
+    pub probes: u32,
+}
+
+/// The keepalive state of one end of a stream.
+pub(super) struct KeepaliveTimer {
+    pub(super) options: Keepalive,
+    pub(super) enabled_at: u64,
+    pub(super) next_check: Key,
 }
 
 /// Packets without payload.

@@ -1,6 +1,12 @@
 //! Lets a simulated process run on threads of its own, one at a time.
 
-use super::{disk::NodeDisk, entropy, gate::Gate, keepalive::Keepalive, tasks, world::World};
+use super::{
+    connection::Keepalive,
+    disk::NodeDisk,
+    entropy,
+    gate::Gate,
+    world::{World, reset_access_count},
+};
 use holdfast_host::{Moment, UnixTime};
 use madsim::{runtime::Runtime, time::TimeHandle};
 use std::{
@@ -42,7 +48,7 @@ impl ProcessContext {
 
     /// Tells the detector of busy loops that this thread has waited.
     pub fn note_wait() {
-        tasks::reset_access_count();
+        reset_access_count();
     }
 
     /// Reads the machine's clocks. Returns `None` if the world is locked, as when an allocator reads the time.

@@ -1,17 +1,14 @@
 //! The state behind a world's lock: time, the event queue, nodes, and the tasks to wake after unlocking.
 
 use super::{
+    command::Command,
     connection::{Ack, ConnectionKey, Connections, Control},
     decode::{DetectPeerProtocol, End},
     event_queue::{EventQueue, Key},
-    events::Events,
-    faults::Command,
+    fault_state::{Events, Outcomes},
     gate::Gate,
-    net::{DatagramPort, InFlightDatagram, ListenPort, NOWHERE},
-    outcomes::Outcomes,
-    run::Settings,
-    tasks::OnPanic,
-    world::{Init, LEADER, World},
+    ports::{self, DatagramPort, InFlightDatagram, ListenPort, NOWHERE},
+    settings::Settings,
 };
 use crate::{
     clock::NodeClock,
@@ -22,7 +19,7 @@ use crate::{
     plan::{Fault, Plan, Strike},
     trace::Trace,
 };
-use holdfast_host::{Moment, UnixTime};
+use holdfast_host::{BoxFuture, Host, Moment, UnixTime};
 use holdfast_record::Failure;
 use rand_chacha::ChaCha8Rng;
 use std::{
@@ -39,6 +36,22 @@ pub(super) const TICK: u64 = 1_000;
 
 /// The number of task spawns after which the executor is made to release finished tasks.
 const TASKS_BETWEEN_SWEEPS: u64 = 4096;
+
+/// The state that makes a machine the target of faults aimed at the leader; see [`World::note_state`](super::World::note_state).
+pub const LEADER: &str = "leader";
+
+/// The entry point of a node's process, called once per incarnation.
+pub(super) type Init = Arc<dyn Fn(Host) -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// The effect of a panic on its process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnPanic {
+    /// The world records the failure `no-panic` and the process dies.
+    #[default]
+    NodeDies,
+    /// Only the task ends, with `TaskEnd::Panicked`, as on a runtime that catches panics.
+    TaskEnds,
+}
 
 /// A packet of a stream.
 #[derive(Clone, Copy)]
@@ -191,7 +204,7 @@ pub(super) struct Node {
     pub(super) next_port: u16,
     /// The number of connections that the node has opened to each address.
     pub(super) connections: BTreeMap<SocketAddr, u64>,
-    /// Whether the end of a fault leaves the process down; see [`World::keep_down`].
+    /// Whether the end of a fault leaves the process down; see [`World::keep_down`](super::World::keep_down).
     pub(super) stays_down: bool,
     /// Whether the node must keep its disk.
     pub(super) is_disk_protected: bool,
@@ -261,7 +274,7 @@ pub(super) struct Core {
     pub(super) outcomes: Outcomes,
     /// Whether any disk may be lost, because the nodes have no quorum to keep.
     pub(super) is_disk_loss_unlimited: bool,
-    /// The nodes that have lost a disk, if their number is [limited](World::limit_disk_loss).
+    /// The nodes that have lost a disk, if their number is [limited](super::World::limit_disk_loss).
     pub(super) lost_disks: Option<BTreeSet<u32>>,
     /// Orders that are due but not yet executed, and the waker of the task that executes them.
     pub(super) commands: VecDeque<Command>,
@@ -503,8 +516,8 @@ impl Core {
         process: madsim::runtime::NodeHandle,
     ) -> u32 {
         let number = self.nodes.len() as u32;
-        let ip = World::ip(number);
-        let ip6 = World::ip6(number);
+        let ip = ports::ip(number);
+        let ip6 = ports::ip6(number);
         self.addresses.insert(ip, number);
         self.addresses.insert(ip6, number);
         let before = self.names.insert(name.to_owned(), vec![ip]);

@@ -5,30 +5,13 @@
 
 use super::{
     core::{Core, TICK},
-    outcomes::FaultId,
+    fault_state::{FaultId, GroupStall, TaskDelays},
 };
 use crate::draw::{Domain, SeededRng};
 use std::{net::IpAddr, time::Duration};
 
 /// The [`Domain::Order`] entity of the first node's delays.
 const FIRST_ENTITY: u64 = 1 << 40;
-
-/// An [`Action::SlowTasks`](crate::plan::Action::SlowTasks) that has begun.
-pub(super) struct TaskDelays {
-    event: usize,
-    one_in: u32,
-    max_ns: u64,
-    /// One generator per node, so that a change on one node does not move the delays of the others.
-    rngs: Vec<SeededRng>,
-}
-
-/// An [`Action::StallGroup`](crate::plan::Action::StallGroup) that has begun.
-pub(super) struct GroupStall {
-    event: usize,
-    node: u32,
-    group: u64,
-    until: u64,
-}
 
 impl Core {
     /// Starts to delay tasks, in place of any earlier such event.

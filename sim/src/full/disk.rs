@@ -1,6 +1,6 @@
 //! Disk jobs of a process. They run inline on the node's simulated disk and consume simulated time.
 
-use super::{core::Core, gate::Gate, outcomes::DiskSignal, world::World};
+use super::{core::Core, fault_state::DiskSignal, gate::Gate, world::World};
 use crate::disk::{DiskFault, SimDisk};
 use holdfast_host::{Disk, FileId, OpenMode};
 use std::{

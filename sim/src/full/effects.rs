@@ -2,7 +2,7 @@
 
 use super::{
     core::{Core, Machine},
-    outcomes::{DiskSignal, FaultId},
+    fault_state::{DiskSignal, FaultId},
 };
 use crate::{
     disk::DiskFault,

@@ -1,12 +1,9 @@
 //! Performs a plan's [events](crate::plan::Event), and records what the run has covered.
 
 use super::{
+    command::Command,
     core::{Core, Machine},
-    delays::{GroupStall, TaskDelays},
-    faults::Command,
-    outcomes::{DiskSignal, FaultId},
-    statements::StatementFaults,
-    triggers::Armed,
+    fault_state::{Coverage, DiskSignal, FaultId},
     world::World,
 };
 use crate::{
@@ -16,40 +13,9 @@ use crate::{
     trace::content_hash,
 };
 use holdfast_record::TimelineEvent;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The time after a restart during which [`World::pick_node`] prefers a node.
 const PROBE_WINDOW_NS: u64 = 2_000_000_000;
-
-/// The parts of the program that a run has reached.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Coverage {
-    /// The operations that nodes served between the first fault and the horizon, each with its number of successes.
-    pub operations: BTreeMap<&'static str, u64>,
-    /// The number of times that a trigger fired, by fault point.
-    pub points: BTreeMap<&'static str, u64>,
-    /// The time at which each abstract state was first reached. A state is a fault point or mark, with the task, the
-    /// node's role and the number of nodes that are down.
-    pub states: BTreeMap<u32, u64>,
-}
-
-/// The events of a run, and the triggers that are armed.
-#[derive(Default)]
-pub(super) struct Events {
-    pub(super) armed: Vec<Armed>,
-    pub(super) task_delays: Option<TaskDelays>,
-    /// The ids of the Raft groups whose messages have been seen.
-    pub(super) group_ids: BTreeSet<u64>,
-    pub(super) group_stalls: Vec<GroupStall>,
-    /// The index of the [`Action::ProbeRestarts`] that has begun, if any.
-    probing: Option<usize>,
-    /// The node that has restarted last, and the time at which it did.
-    pub(super) last_restart: Option<(u32, u64)>,
-    /// The machines and clients of each region.
-    pub(super) regions: BTreeMap<String, Vec<u32>>,
-    pub(super) coverage: Coverage,
-    pub(super) statements: StatementFaults,
-}
 
 impl World {
     /// Schedules the plan's events, except for operator actions.

@@ -5,15 +5,16 @@
 //! faults do not affect it.
 
 use super::{
+    command::Command,
     core::{Core, Event, Machine, SlowDisk, next_tick},
+    fault_state::FaultId,
     gate::Gate,
-    outcomes::FaultId,
     world::World,
 };
 use crate::{
     disk::{DiskFault, Space},
     draw::{Domain, SeededRng},
-    plan::{Fault, Loss, Phase, Step, Strike, display},
+    plan::{Fault, Loss, Phase, Strike, display},
 };
 use std::{
     future::poll_fn,
@@ -26,36 +27,6 @@ pub(super) const WAIT_FOR_JOB_NS: u64 = 50_000_000;
 const SETTLED_NS: u64 = 500_000_000;
 /// Maximum number of disk operations before a power cut takes effect. Lower counts are more likely.
 const WAIT_FOR_OPERATIONS: u64 = 20;
-
-/// An external action on machines.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Command {
-    /// A step of the plan.
-    Step(Step),
-    /// The event with this index begins.
-    Event(usize),
-    /// A full disk has space again.
-    FreeSpace { node: u32 },
-    /// A lasting error of a disk ends.
-    RepairDisk { node: u32, operation: DiskFault },
-    /// The network fault with this id ends.
-    HealLinks(u32),
-    /// The plan's fork begins.
-    Fork(u32),
-    /// The safety phase is over.
-    Heal,
-    /// Restarts a process that exited on its own, unless its machine's state has changed since.
-    Start { node: u32, incarnation: u32 },
-    /// Cuts power, during a job or not, if the cut is still pending for this incarnation.
-    CutPower { node: u32, incarnation: u32 },
-    /// Kills an ambushed leader if it is still alive, and restarts it after a delay.
-    Assassinate {
-        fault: u32,
-        node: u32,
-        incarnation: u32,
-        down_ns: u64,
-    },
-}
 
 /// Executes commands as they become due, for the lifetime of the world.
 pub(super) async fn injector(world: World) {
@@ -423,7 +394,8 @@ impl World {
         self.disk(node, |disk| disk.replace());
         self.with(|core| {
             let state = &mut core.nodes[node as usize];
-            (state.has_term_since, state.groups_with_data) = (None, 0);
+            state.has_term_since = None;
+            state.groups_with_data = 0;
             state.disk_losses += 1;
         });
         self.mark_if_declared("disk-lost");

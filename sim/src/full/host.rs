@@ -6,7 +6,7 @@ use super::{
     disk::NodeDisk,
     entropy,
     gate::Gate,
-    net::NOWHERE,
+    ports::NOWHERE,
     stream::{SimDatagrams, SimListener, SimStream},
     tasks,
     world::World,
@@ -25,6 +25,22 @@ use std::{
     task::{Context, Poll},
     time::Duration,
 };
+
+impl World {
+    /// Sleeps in simulated time, independently of any node's clock.
+    pub async fn sleep(&self, duration: Duration) {
+        let at = self.with(|core| core.after(duration));
+        world_sleep(self, at).await;
+    }
+
+    /// Waits until simulated time is `at`.
+    pub async fn sleep_until(&self, at: Duration) {
+        let now = self.now();
+        if let Some(rest) = at.checked_sub(now) {
+            self.sleep(rest).await;
+        }
+    }
+}
 
 /// The implementation of the four [`Host`] traits for one process.
 pub(super) struct Process {
@@ -131,7 +147,7 @@ impl Drop for SimSleep {
 }
 
 /// Sleeps until a true time, independently of any node.
-pub(super) async fn world_sleep(world: &World, at: u64) {
+async fn world_sleep(world: &World, at: u64) {
     SimSleep {
         world: world.clone(),
         gate: Arc::new(Gate::new(NOWHERE, 0)),

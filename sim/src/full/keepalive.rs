@@ -1,30 +1,11 @@
 //! TCP keepalive, with which an idle stream notices that its peer has lost power or is unreachable.
 
 use super::{
-    connection::{ConnectionKey, Control, SocketState},
+    connection::{ConnectionKey, Control, Keepalive, KeepaliveTimer, SocketState},
     core::{Core, Event},
     decode::End,
-    event_queue::Key,
 };
 use std::{io::ErrorKind, time::Duration};
-
-/// The keepalive options of a socket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keepalive {
-    /// The time without a packet from the peer after which the first probe is sent.
-    pub idle: Duration,
-    /// The time between two probes.
-    pub interval: Duration,
-    /// The number of probes without a response after which the stream fails.
-    pub probes: u32,
-}
-
-/// The keepalive state of one end of a stream.
-pub(super) struct KeepaliveTimer {
-    options: Keepalive,
-    enabled_at: u64,
-    next_check: Key,
-}
 
 impl Core {
     pub(super) fn set_keepalive(&mut self, key: ConnectionKey, end: End, new: Option<Keepalive>) {

@@ -51,6 +51,9 @@
 //! To compare two runs, use a separate OS process for each: libraries keep process-wide counters, so the third run in a
 //! process may differ from the first. Within one process, every run at least gets a fresh thread.
 
+// Modules import in one direction: plain state (`command`, `connection`, `ports`, `fault_state`, `settings`), then `core`,
+// which holds it, then `world`, the handle to it. All others add behaviour to these two.
+mod command;
 mod connection;
 mod context;
 mod core;
@@ -62,16 +65,20 @@ mod endpoint;
 mod entropy;
 mod event_queue;
 mod events;
+mod fault_state;
 mod faults;
 mod gate;
 mod host;
 mod keepalive;
 mod logs;
+mod machines;
 mod net;
 mod outcomes;
 mod partitions;
+mod ports;
 mod record;
 mod run;
+mod settings;
 mod statements;
 mod steps;
 mod stream;
@@ -80,13 +87,14 @@ mod transport;
 mod triggers;
 mod world;
 
-pub use self::core::Counts;
-pub use self::{
-    context::ProcessContext, disk::NodeDisk, entropy::intercept_syscalls, keepalive::Keepalive,
-};
-pub use events::Coverage;
-pub use outcomes::{FaultEffect, FaultId, FaultOutcome};
-pub use run::{Ended, Settings, run};
+pub use self::core::{Counts, LEADER, OnPanic};
+pub use connection::Keepalive;
+pub use context::ProcessContext;
+pub use disk::NodeDisk;
+pub use entropy::intercept_syscalls;
+pub use fault_state::{Coverage, FaultId};
+pub use outcomes::{FaultEffect, FaultOutcome};
+pub use run::{Ended, run};
+pub use settings::{MARKS, Settings};
 pub use steps::ClientSteps;
-pub use tasks::OnPanic;
-pub use world::{LEADER, MARKS, Returned, World};
+pub use world::{Returned, World};

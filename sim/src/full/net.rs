@@ -3,6 +3,7 @@
 use super::{
     connection::ConnectionKey,
     core::{Core, Event, Packet, next_tick},
+    ports::{DatagramPort, InFlightDatagram, ListenPort, NOWHERE},
 };
 use bytes::Bytes;
 use std::{
@@ -10,11 +11,9 @@ use std::{
     io::{self, ErrorKind},
     net::{IpAddr, SocketAddr},
     ops::RangeInclusive,
-    task::{Context, Poll, Waker},
+    task::{Context, Poll},
 };
 
-/// The node number for an unassigned address. Packets to it are dropped.
-pub(super) const NOWHERE: u32 = u32::MAX;
 /// Maximum number of connections waiting to be accepted by one listener. Further requests are dropped, as in real
 /// kernels.
 pub(super) const BACKLOG: usize = 128;
@@ -27,35 +26,12 @@ const HEADERS: usize = 40;
 /// The ephemeral port range.
 const EPHEMERAL: std::ops::Range<u16> = 32_768..61_000;
 
-/// A port that accepts streams.
-pub(super) struct ListenPort {
-    address: SocketAddr,
-    backlog: VecDeque<ConnectionKey>,
-    waker: Option<Waker>,
-}
-
-/// A port that receives datagrams.
-pub(super) struct DatagramPort {
-    address: SocketAddr,
-    queue: VecDeque<(Bytes, SocketAddr)>,
-    waker: Option<Waker>,
-}
-
 /// Whether a listener can take a connection request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ListenerState {
     Open,
     Full,
     Closed,
-}
-
-/// A datagram in flight.
-#[derive(Clone)]
-pub(super) struct InFlightDatagram {
-    pub(super) node: u32,
-    from: SocketAddr,
-    to: SocketAddr,
-    payload: Bytes,
 }
 
 /// Returns whether a socket bound to `bound` receives packets sent to `to`.

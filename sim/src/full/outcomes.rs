@@ -1,22 +1,15 @@
 //! Records the effect of each fault and event of a plan.
 
-use super::{core::Core, world::World};
+use super::{
+    core::Core,
+    fault_state::{DiskSignal, Entry, FaultId, Watch},
+    world::World,
+};
 use crate::{
     disk::DiskFault,
     plan::{Action, Trigger},
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// Identifies a fault or an event of a plan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum FaultId {
-    /// The fault with this id.
-    Fault(u32),
-    /// The event with this index.
-    Event(usize),
-}
 
 /// How much of a fault took effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,54 +38,6 @@ pub struct FaultOutcome {
     pub effect: FaultEffect,
 }
 
-/// Disk activity that shows that a fault has taken effect.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum DiskSignal {
-    /// A job used the device.
-    Job,
-    /// An operation failed with an injected error.
-    Error(DiskFault),
-    /// An operation failed on a disk that fails all of its kind.
-    LastingError(DiskFault),
-    /// An operation or a query found the disk short of space.
-    LowSpace,
-}
-
-/// A disk fault that has not taken effect yet.
-struct Watch {
-    id: FaultId,
-    node: u32,
-    signal: DiskSignal,
-    until: u64,
-}
-
-/// The record of a fault that has started.
-#[derive(Default)]
-pub(super) struct Entry {
-    at_ns: u64,
-    pub(super) detail: String,
-    /// Whether it has affected a machine.
-    pub(super) has_effect: bool,
-    /// Its id in the links, if it is a network fault.
-    pub(super) link_fault: Option<u32>,
-    /// The reasons why it did less than planned.
-    limitations: Vec<String>,
-    /// The number of times that a matching task has reached the point of the trigger that a chain has armed last.
-    pub(super) reached: u32,
-    /// The number of times that the triggers of a chain fired.
-    fired: u32,
-    /// The ids of the faults that a trigger started.
-    pub(super) triggered: Vec<u32>,
-    /// Whether it is a triggered power cut that is meant to have happened in a disk job before it begins.
-    pub(super) is_cut_in_job: bool,
-}
-
-#[derive(Default)]
-pub(super) struct Outcomes {
-    entries: BTreeMap<FaultId, Entry>,
-    watches: Vec<Watch>,
-}
-
 impl World {
     /// Returns what each of the plan's faults, and then each event, has done so far. It also works after the run.
     pub fn fault_outcomes(&self) -> Vec<FaultOutcome> {
@@ -117,10 +62,10 @@ impl World {
             let name = node.map(|node| core.name(node));
             let entry = core.entry(FaultId::Event(index));
             entry.detail = name.unwrap_or_default();
-            (entry.has_effect, entry.limitations) = match effect {
-                FaultEffect::Full => (true, Vec::new()),
-                FaultEffect::Partial(reason) => (true, vec![reason]),
-                FaultEffect::None(reason) => (false, vec![reason]),
+            entry.has_effect = !matches!(effect, FaultEffect::None(_));
+            entry.limitations = match effect {
+                FaultEffect::Full => Vec::new(),
+                FaultEffect::Partial(reason) | FaultEffect::None(reason) => vec![reason],
             };
         });
     }

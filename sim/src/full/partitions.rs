@@ -1,6 +1,6 @@
 //! Partitions that have any number of groups, or that include clients.
 
-use super::{core::Core, faults::Command, outcomes::FaultId, world::World};
+use super::{command::Command, core::Core, fault_state::FaultId, world::World};
 use crate::{
     draw::{Domain, draw},
     link::Disturbance,

@@ -5,7 +5,7 @@ use super::{
     core::{Core, Counts, Machine, Promise},
     decode::End,
     disk::DiskOperation,
-    net::NOWHERE,
+    ports::NOWHERE,
 };
 use crate::{draw::bytes_hash, plan::Strike};
 use holdfast_record::{Failure, TimelineEvent};
@@ -193,7 +193,7 @@ impl Core {
         let hash = bytes_hash(role.as_bytes());
         self.trace.record(self.now, node, kind, term, hash);
         self.draw_state(node, role, term);
-        if role == super::world::LEADER {
+        if role == super::core::LEADER {
             self.elected(node);
         }
     }

@@ -9,53 +9,13 @@ use super::{
 use holdfast_host::{BoxFuture, TaskControl, TaskEnd, TaskHandle};
 use std::{
     any::Any,
-    cell::{Cell, RefCell},
+    cell::RefCell,
     future::Future,
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
     sync::{Arc, Mutex, Once, PoisonError},
     task::{Context, Poll, Waker},
 };
-
-/// The effect of a panic on its process.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnPanic {
-    /// The world records the failure `no-panic` and the process dies.
-    #[default]
-    NodeDies,
-    /// Only the task ends, with `TaskEnd::Panicked`, as on a runtime that catches panics.
-    TaskEnds,
-}
-
-/// Maximum number of accesses to the world while simulated time does not advance.
-const MAX_ACCESSES_PER_INSTANT: u64 = 5_000_000;
-
-thread_local! {
-    /// Accesses to the world since simulated time last advanced.
-    static ACCESSES: Cell<u64> = const { Cell::new(0) };
-}
-
-/// Resets the count of accesses when simulated time advances.
-pub(super) fn reset_access_count() {
-    ACCESSES.set(0);
-}
-
-/// Counts an access to the world.
-///
-/// # Panics
-/// Panics if there are too many, which indicates a busy loop.
-pub(super) fn count_access() {
-    let count = ACCESSES.get() + 1;
-    ACCESSES.set(if count < MAX_ACCESSES_PER_INSTANT {
-        count
-    } else {
-        0
-    });
-    assert!(
-        count < MAX_ACCESSES_PER_INSTANT,
-        "busy loop: the program keeps running, but no time passes; it may be waiting for zero time"
-    );
-}
 
 /// A task's outcome, and the waker of the task that awaits it.
 #[derive(Default)]

@@ -12,7 +12,8 @@ use super::{
     },
     core::{Core, Event, Packet},
     decode::{Decoder, End},
-    net::{ListenerState, NOWHERE},
+    net::ListenerState,
+    ports::NOWHERE,
 };
 use crate::draw::bytes_hash;
 use bytes::Bytes;

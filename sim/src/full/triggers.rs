@@ -1,10 +1,11 @@
 //! Fires a plan's [triggers](Trigger) when nodes reach their fault points.
 
 use super::{
+    command::Command,
     core::{Core, TICK},
     entropy,
-    faults::{Command, WAIT_FOR_JOB_NS},
-    outcomes::FaultId,
+    fault_state::{Armed, FaultId},
+    faults::WAIT_FOR_JOB_NS,
 };
 use crate::plan::{Fault, FaultKind, Loss, NodeFilter, Phase, Reaction, Step, Target, Trigger};
 use holdfast_host::Injection;
@@ -12,16 +13,6 @@ use std::time::Duration;
 
 /// The id of the first triggered fault. The plan's own faults have lower ids.
 const FIRST_TRIGGERED_ID: u32 = 1 << 31;
-
-/// The trigger of a chain that waits for its point.
-pub(super) struct Armed {
-    /// The index of the chain's event.
-    event: usize,
-    /// Its `skip` and `times` count down.
-    trigger: Trigger,
-    /// The node on which the previous trigger of the chain last fired.
-    previous_node: Option<u32>,
-}
 
 impl Armed {
     fn matches(&self, node: u32, task: &str, point: &str) -> bool {

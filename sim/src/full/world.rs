@@ -1,20 +1,19 @@
 //! The world of one run: its nodes, faults and results.
 
 use super::{
-    core::{Core, Counts, Machine},
+    core::{Core, Counts, Init, Machine, OnPanic},
     gate::Gate,
-    host,
-    tasks::{self, OnPanic},
+    ports,
 };
 use crate::{
     check::Violation, clock::NodeClock, disk::SimDisk, link::Links, plan::Plan, trace::Recording,
 };
-use holdfast_host::{BoxFuture, Host};
 use holdfast_record::{Failure, Timeline, TimelineEvent};
 use std::{
     any::Any,
+    cell::Cell,
     future::Future,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::IpAddr,
     pin::Pin,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     task::{Context, Poll},
@@ -22,18 +21,35 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// The coverage marks that the world itself reports, if the scenario declares them.
-pub const MARKS: &[&str] = &[
-    "all-nodes-lost-power",
-    "power-failed-in-a-disk-job",
-    "wall-clock-went-back",
-];
+/// Maximum number of accesses to the world while simulated time does not advance.
+const MAX_ACCESSES_PER_INSTANT: u64 = 5_000_000;
 
-/// The state that makes a machine the target of faults aimed at the leader; see [`World::note_state`].
-pub const LEADER: &str = "leader";
+thread_local! {
+    /// Accesses to the world since simulated time last advanced.
+    static ACCESSES: Cell<u64> = const { Cell::new(0) };
+}
 
-/// The entry point of a node's process, called once per incarnation.
-pub(super) type Init = Arc<dyn Fn(Host) -> BoxFuture<'static, ()> + Send + Sync>;
+/// Resets the count of accesses when simulated time advances.
+pub(super) fn reset_access_count() {
+    ACCESSES.set(0);
+}
+
+/// Counts an access to the world.
+///
+/// # Panics
+/// Panics if there are too many, which indicates a busy loop.
+fn count_access() {
+    let count = ACCESSES.get() + 1;
+    ACCESSES.set(if count < MAX_ACCESSES_PER_INSTANT {
+        count
+    } else {
+        0
+    });
+    assert!(
+        count < MAX_ACCESSES_PER_INSTANT,
+        "busy loop: the program keeps running, but no time passes; it may be waiting for zero time"
+    );
+}
 
 /// A handle to the world of one run. Clones refer to the same world.
 ///
@@ -47,7 +63,7 @@ pub struct World {
     /// See [`World::shared`].
     shared: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
     /// The workload that this handle is for, if the world has several.
-    workload: Option<&'static str>,
+    pub(super) workload: Option<&'static str>,
 }
 
 impl World {
@@ -80,7 +96,7 @@ impl World {
 
     /// Changes the world, then releases the lock and wakes the affected tasks.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut Core) -> T) -> T {
-        tasks::count_access();
+        count_access();
         let mut core = self.lock();
         let result = change(&mut core);
         if !core.effects.is_empty() {
@@ -103,200 +119,19 @@ impl World {
 
     /// Returns the address of machine `number`.
     pub fn ip(number: u32) -> IpAddr {
-        let [_, high, middle, low] = (number + 1).to_be_bytes();
-        Ipv4Addr::new(10, high, middle, low).into()
+        ports::ip(number)
     }
 
     /// Returns the IPv6 address of machine `number`: a unique local address (RFC 4193) in its own /64. Names do not
     /// resolve to it, and binding a port takes it in both address families.
     pub fn ip6(number: u32) -> IpAddr {
-        let [high, low] = [(number + 1) >> 16, (number + 1) & 0xffff].map(|half| half as u16);
-        Ipv6Addr::new(0xfd00, 0, high, low, 0, 0, 0, 1).into()
+        ports::ip6(number)
     }
 
     /// Returns the number of the machine named `name`.
     pub fn number(&self, name: &str) -> Option<u32> {
         let index = self.with(|core| core.nodes.iter().position(|node| node.name == name));
         index.map(|index| index as u32)
-    }
-
-    /// Creates the next of the plan's machines and starts its process. `init` is called with the process's [`Host`],
-    /// now and after each restart. When its future returns, the process exits with all its tasks, and is restarted
-    /// after [`Settings::restart_after`](super::Settings). Every machine can resolve `name`.
-    ///
-    /// # Panics
-    /// Panics if all of the plan's nodes exist already, or the name is taken.
-    pub fn machine<F>(&self, name: &str, init: impl Fn(Host) -> F + Send + Sync + 'static) -> u32
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let (number, planned) = self.with(|core| (core.nodes.len(), core.plan.nodes));
-        assert!(
-            number < planned as usize,
-            "cannot create `{name}`: the plan is for {planned} machines"
-        );
-        self.create(name, Arc::new(move |host| Box::pin(init(host))))
-    }
-
-    /// Creates a client: a machine that the plan's faults do not target, although the plan's network conditions apply
-    /// to its links. It runs `main` once and then exits. [`Returned`] resolves to the result of `main`.
-    ///
-    /// # Panics
-    /// Panics if some of the plan's machines do not exist yet, the client limit in the settings is reached, or the name
-    /// is taken.
-    pub fn client<T, F>(
-        &self,
-        name: &str,
-        main: impl FnOnce(Host) -> F + Send + 'static,
-    ) -> Returned<T>
-    where
-        T: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        let (send, receive) = oneshot::channel();
-        self.create_client(
-            name,
-            Box::new(move |host| {
-                Box::pin(async move {
-                    // The receiver may have been dropped.
-                    let _ = send.send(main(host).await);
-                })
-            }),
-        );
-        Returned(receive)
-    }
-
-    fn create_client(
-        &self,
-        name: &str,
-        main: Box<dyn FnOnce(Host) -> BoxFuture<'static, ()> + Send>,
-    ) {
-        let (number, first, clients) =
-            self.with(|core| (core.nodes.len() as u32, core.plan.nodes, core.clients));
-        assert!(
-            number >= first,
-            "the plan is for {first} machines, but only {number} were created before the first client; see `Menu::node_counts`"
-        );
-        assert!(
-            number - first < clients,
-            "cannot create `{name}`: the settings allow {clients} clients"
-        );
-        let once = Mutex::new(Some(main));
-        let init: Init = Arc::new(move |host| {
-            let mut once = once.lock().unwrap_or_else(PoisonError::into_inner);
-            once.take().expect("a client is started once")(host)
-        });
-        match self.workload {
-            Some(workload) => {
-                self.add_name(name, vec![World::ip(number)]);
-                self.create(&format!("{workload}-{name}"), init)
-            }
-            None => self.create(name, init),
-        };
-    }
-
-    fn create(&self, name: &str, init: Init) -> u32 {
-        let process = madsim::runtime::Handle::current().create_node().build();
-        let node = self.with(|core| core.add_node(name, init, process));
-        self.start(node);
-        node
-    }
-
-    /// Returns the host of the node's current process, for scenarios that act as the process themselves. Once that
-    /// process dies, operations on the handle never complete.
-    pub fn host(&self, node: u32) -> Host {
-        let (gate, process) = self.with(|core| {
-            let node = &core.nodes[node as usize];
-            (node.gate.clone(), node.process.clone())
-        });
-        host::host(self, &gate, &process)
-    }
-
-    fn start(&self, node: u32) {
-        let (gate, process, init) = self.with(|core| {
-            let node = &core.nodes[node as usize];
-            (node.gate.clone(), node.process.clone(), node.init.clone())
-        });
-        let main = init(host::host(self, &gate, &process));
-        let world = self.clone();
-        let exiting = gate.clone();
-        let process_main = Box::pin(async move {
-            main.await;
-            world.exit(&exiting);
-        });
-        drop(tasks::spawn(self, &gate, &process, "main", process_main));
-    }
-
-    /// Ends a process, with all its tasks, after its main future has returned.
-    fn exit(&self, gate: &Gate) {
-        if gate.is_alive() {
-            self.end_process(gate.node, Machine::Dead);
-            self.with(|core| core.process_exited(gate));
-        }
-    }
-
-    /// Ends the node's process as if it had returned. It is restarted after
-    /// [`Settings::restart_after`](super::Settings).
-    pub fn exit_process(&self, node: u32) {
-        let gate = self.gate(node);
-        self.exit(&gate);
-    }
-
-    /// Kills the node's process immediately, as SIGKILL does. The kernel keeps running: it resets or closes the
-    /// connections, refuses new ones, and keeps all written data. Does nothing if no process is running.
-    pub fn kill(&self, node: u32) {
-        if self.is_running(node) {
-            self.with(|core| core.count_fault("kill"));
-            self.end_process(node, Machine::Dead);
-        }
-    }
-
-    /// Cuts the node's power. It stops responding, and the disk model decides which unsynced data survives. Does
-    /// nothing if the node is already off.
-    pub fn power_cut(&self, node: u32) {
-        if self.with(|core| core.nodes[node as usize].machine) != Machine::Off {
-            self.with(|core| core.count_fault("power_cut"));
-            self.end_process(node, Machine::Off);
-        }
-    }
-
-    pub(super) fn end_process(&self, node: u32, machine: Machine) {
-        let (id, disk, gate) = self.with(|core| {
-            core.end_process(node, machine);
-            let node = &core.nodes[node as usize];
-            (node.process.id(), node.disk.clone(), node.gate.clone())
-        });
-        gate.die();
-        let counts = {
-            let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
-            match machine {
-                Machine::Off => Some(disk.power_cut()),
-                Machine::Dead | Machine::Running => {
-                    disk.kill();
-                    None
-                }
-            }
-        };
-        if let Some(counts) = counts {
-            self.note(node, || counts.to_string());
-        }
-        madsim::runtime::Handle::current().kill(id);
-    }
-
-    /// Starts a new incarnation of the node's process, restoring power or killing the running process first if needed.
-    pub fn restart(&self, node: u32) {
-        self.kill(node);
-        self.start_next_incarnation(node);
-    }
-
-    /// Starts a new incarnation of a process that has ended.
-    pub(super) fn start_next_incarnation(&self, node: u32) {
-        let madsim = madsim::runtime::Handle::current();
-        let id = self.with(|core| core.nodes[node as usize].process.id());
-        madsim.restart(id);
-        let process = madsim.get_node(id).expect("a node is never removed");
-        self.with(|core| core.begin_incarnation(node, process));
-        self.start(node);
     }
 
     /// Pauses the node's process, as SIGSTOP does. None of its tasks run and expired timers are deferred, but its
@@ -489,23 +324,9 @@ impl World {
         Duration::from_nanos(self.with(|core| core.now))
     }
 
-    /// Sleeps in simulated time, independently of any node's clock.
-    pub async fn sleep(&self, duration: Duration) {
-        let at = self.with(|core| core.after(duration));
-        super::host::world_sleep(self, at).await;
-    }
-
     /// Returns this world's fault plan.
     pub fn plan(&self) -> Arc<Plan> {
         self.with(|core| core.plan.clone())
-    }
-
-    /// Waits until simulated time is `at`.
-    pub async fn sleep_until(&self, at: Duration) {
-        let now = self.now();
-        if let Some(rest) = at.checked_sub(now) {
-            self.sleep(rest).await;
-        }
     }
 
     /// Returns the time at which the plan's faults end and every machine is running again.
@@ -632,7 +453,7 @@ impl World {
 }
 
 /// A future of a client's `main` result. It yields `None` if the client panicked, which is reported as a failure.
-pub struct Returned<T>(oneshot::Receiver<T>);
+pub struct Returned<T>(pub(super) oneshot::Receiver<T>);
 
 impl<T> Future for Returned<T> {
     type Output = Option<T>;

@@ -421,7 +421,8 @@ impl Links {
                 self.link_index(other, endpoint),
             ] {
                 let link = &mut self.links[index];
-                (link.delay_min, link.delay_tail) = (delay_ns, 0);
+                link.delay_min = delay_ns;
+                link.delay_tail = 0;
                 link.duplication = 0;
                 link.is_steady = true;
             }

@@ -57,7 +57,7 @@ pub const PLAN_VERSION: u32 = 1;
 /// assert_eq!(Plan::from_json("plan", &plan.to_json()).ok(), Some(plan));
 /// ```
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a fault plan")]
 pub struct Plan {
     /// The format's version: [`PLAN_VERSION`].
     pub version: u32,
@@ -263,12 +263,13 @@ impl Plan {
 fn shorten(json: &str) -> String {
     let mut short = String::new();
     for line in json.lines() {
-        match line {
-            "{" => short.push('{'),
-            "  ]" | "  ]," if short.ends_with('}') => short.extend(["\n", line]),
-            "}" | "    {" => short.extend(["\n", line]),
-            _ if line.starts_with("  \"") => short.extend(["\n", line]),
-            _ => short.extend([" ", line.trim_start()]),
+        let ends_list = matches!(line, "  ]" | "  ],") && short.ends_with('}');
+        if line == "{" {
+            short.push('{');
+        } else if ends_list || matches!(line, "}" | "    {") || line.starts_with("  \"") {
+            short.extend(["\n", line]);
+        } else {
+            short.extend([" ", line.trim_start()]);
         }
     }
     short + "\n"

@@ -33,7 +33,8 @@ const SHOWN_LINES: usize = 10;
 /// The process cannot start, exits without a response, or exceeds `timeout`.
 pub fn run<T: DeserializeOwned>(
     mut command: Command,
-    (plan, detail): (&Plan, Detail),
+    plan: &Plan,
+    detail: Detail,
     timeout: Duration,
 ) -> Result<(T, String), RunError> {
     let directory = tempfile::tempdir()?;

@@ -7,7 +7,7 @@
 //!
 //! A server must be reachable again once the faults have ended:
 //!
-//! ```no_run
+//! ```no_run,test_harness
 //! use holdfast_testing::{Sim, faults_ended};
 //! use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::{TcpListener, TcpStream}};
 //!
@@ -59,3 +59,8 @@ pub use node::{cluster, endpoints};
 pub use register::Register;
 pub use sim::Sim;
 pub use simulation::Simulation;
+
+/// Compiles the Rust examples of the manual.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Manual;

@@ -349,7 +349,7 @@ impl Simulation {
         }
         let mut problems = tally.ineffective_faults();
         if !is_named && problems.is_empty() {
-            problems.extend(tally.emptiness());
+            problems.extend(tally.check_any_effect().err());
         }
         require_none(problems)
     }
@@ -370,7 +370,7 @@ impl Simulation {
         holdfast_os::disable_address_randomization();
         let mut command = Command::new(env::current_exe()?);
         command.args(["--exact", &self.test, "--include-ignored", "--nocapture"]);
-        let (result, output) = child::run(command, (plan, detail), RUN_TIMEOUT)?;
+        let (result, output) = child::run(command, plan, detail, RUN_TIMEOUT)?;
         if env::var_os(PLAN).is_some() {
             println!("{output}");
         }

@@ -109,17 +109,16 @@ impl Tally {
         ineffective.map(|(label, row)| row.explain(label)).collect()
     }
 
-    /// Explains why no fault at all took effect, if none did.
-    pub fn emptiness(&self) -> Option<String> {
+    /// Checks that some fault took effect. The error explains why none did.
+    pub fn check_any_effect(&self) -> Result<(), String> {
         if self.rows.values().any(|row| row.runs > 0) {
-            return None;
+            return Ok(());
         }
-        let example = self.rows.iter().next();
-        let reason = example.map_or_else(
-            || NOT_GENERATED.to_owned(),
-            |(label, row)| row.explain(label),
-        );
-        Some(format!(
+        let reason = match self.rows.iter().next() {
+            Some((label, row)) => row.explain(label),
+            None => NOT_GENERATED.to_owned(),
+        };
+        Err(format!(
             "no fault took effect ({reason}); if the test needs none, pass `faults = []`"
         ))
     }

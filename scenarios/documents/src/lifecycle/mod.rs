@@ -145,7 +145,8 @@ async fn simulate(world: World, _: Run) -> u64 {
         config.raft = Config::default().raft;
         config.limits.request_memory_bytes = None;
         if compacts_often {
-            (config.raft.snapshot_entries, config.raft.keep_entries) = (16, 4);
+            config.raft.snapshot_entries = 16;
+            config.raft.keep_entries = 4;
         }
         config.has_auth = true;
         config.set_services(ServiceList::new(&crate::CATALOG).with(DocumentsSection::default()));

@@ -4,6 +4,7 @@ use super::{
     Cluster, Phase, audit, backup, convergence, corruption, divergence,
     minority::Minority,
     operator::{Operator, TOO_LATE, skipped},
+    process::reported_version,
 };
 use holdfast_sim::{
     check::Violation,
@@ -60,7 +61,10 @@ async fn run(operator: &Operator) -> Result<(), Violation> {
                 diverging = Some((index, node));
                 deferred()
             }
-            Action::Upgrade { from } => operator.upgrade(from).await.map(|()| FaultEffect::Full)?,
+            Action::Upgrade { from } => {
+                operator.upgrade(reported_version(from)).await?;
+                FaultEffect::Full
+            }
             Action::FaultyMember { node, fault } => {
                 let faulty = Minority::new(world, &operator.host, node, fault.into());
                 minority.insert(faulty).inject_after_bootstrap().await?

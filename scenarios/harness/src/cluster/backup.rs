@@ -115,11 +115,11 @@ fn restore_to(
 ) -> Result<(), Violation> {
     write_durably(disk, Path::new("/"), "backup", backup).expect("the disk has no faults");
     let target = Target {
-        folder: DATA_DIR.into(),
+        data_dir: DATA_DIR.into(),
         node: id(node),
         cluster: None,
         skipped_revisions: 0,
-        birth: data_id,
+        data_id,
     };
     let file = disk
         .freeze(Path::new("/backup"))

@@ -202,7 +202,7 @@ async fn check_health(client: &Client) -> Result<(), String> {
             let is_followed = is_leader && member.node != reply.node;
             member.role == "voter"
                 && member.address.ends_with(&format!(":{PEER_PORT}"))
-                && member.answers == is_followed.then_some(true)
+                && member.is_responsive == is_followed.then_some(true)
                 && member.behind.is_some() == is_followed
         };
         let is_settled = !reply.changing && reply.waiting.is_none() && reply.leader.is_some();
@@ -214,9 +214,13 @@ async fn check_health(client: &Client) -> Result<(), String> {
     // A task runs on all nodes, or only on its group's leader.
     let is_misplaced =
         |(present, active): (usize, usize)| present == nodes && ![1, nodes].contains(&active);
+    if tasks.is_empty() {
+        return Err("no node reports a background task".to_owned());
+    }
+    if leaders != 1 {
+        return Err(format!("{leaders} nodes are leaders"));
+    }
     match tasks.iter().find(|(_, counts)| is_misplaced(**counts)) {
-        _ if tasks.is_empty() => Err("no node reports a background task".to_owned()),
-        _ if leaders != 1 => Err(format!("{leaders} nodes are leaders")),
         Some((name, (_, active))) => {
             Err(format!("task `{name}` runs on {active} of {nodes} nodes"))
         }

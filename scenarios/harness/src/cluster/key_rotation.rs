@@ -6,14 +6,18 @@ use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::full::World;
 use std::{convert::Infallible, path::Path, time::Duration};
 
+/// The cluster key before the rotation.
 pub const OLD_KEY: &str = "the-key-with-which-the-cluster-begins";
+/// The cluster key after the rotation.
 pub const NEW_KEY: &str = "the-key-that-takes-the-place-of-the-old";
 
 /// A node whose cluster key file changes three times. Its `process` only configures it.
 pub struct KeyRotation<P> {
+    /// The world of the run.
     pub world: World,
     /// The interval between the steps.
     pub step: Duration,
+    /// The configuration of the nodes.
     pub process: P,
 }
 

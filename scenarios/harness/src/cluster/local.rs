@@ -101,7 +101,8 @@ pub async fn request(
     body: Option<Value>,
 ) -> Result<Value, ClientError> {
     let mut config = ClientConfig::single_attempt(endpoints(node + 1).split_off(node as usize));
-    (config.connect_timeout, config.attempt_timeout) = (ATTEMPT, ATTEMPT);
+    config.connect_timeout = ATTEMPT;
+    config.attempt_timeout = ATTEMPT;
     let effect = if method == Method::GET {
         Effect::Read
     } else {

@@ -5,7 +5,7 @@ use super::{
     operator::{Operator, describe, id},
 };
 use crate::expect::Checked;
-use holdfast_cluster::recover::recover;
+use holdfast_cluster::recover::recover_alone;
 use holdfast_host::Host;
 use holdfast_sim::{
     check::Violation,
@@ -120,7 +120,7 @@ impl Minority {
 
         let random = world.plan().seed | 1;
         let recovered = world.disk(node, |disk| {
-            recover(disk, Path::new(DATA_DIR), random, false)
+            recover_alone(disk, Path::new(DATA_DIR), random, false)
         });
         recovered.map_err(|error| Violation::new("recovery", error.to_string()).at(node))?;
         world.restart(node);
@@ -165,6 +165,7 @@ impl Minority {
         })
     }
 
+    /// Starts the member's fault.
     pub async fn inject(&self) -> Checked {
         let operator = &self.operator;
         let node = self.node;

@@ -116,7 +116,8 @@ pub fn menu(scenario: &str, horizon_ns: u64, liveness_ns: u64) -> Menu {
         Recipe::Amnesia,
     ]);
     menu.swarm_options = vec![(SwarmOption::TinyLimits, 0.2)];
-    (menu.horizon_ns, menu.liveness_ns) = (horizon_ns, liveness_ns);
+    menu.horizon_ns = horizon_ns;
+    menu.liveness_ns = liveness_ns;
     menu
 }
 

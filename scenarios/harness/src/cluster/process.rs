@@ -75,6 +75,12 @@ struct LeaderTracker;
 
 impl Onlooker for LeaderTracker {}
 
+/// Returns the version that nodes report before an [`Action::Upgrade`]. They would reject each other below the oldest one that
+/// a peer may have.
+pub(super) fn reported_version(from: u32) -> u32 {
+    from.max(holdfast_replica::OLDEST_PEER_VERSION)
+}
+
 /// Starts a node on each machine of the plan.
 pub fn start_processes(world: &World, process: impl Process) {
     let process: Arc<dyn Process> = Arc::new(process);
@@ -92,7 +98,7 @@ pub fn start_processes(world: &World, process: impl Process) {
         .events()
         .into_iter()
         .filter_map(|event| match event.action {
-            Action::Upgrade { from } => Some(from),
+            Action::Upgrade { from } => Some(reported_version(from)),
             _ => None,
         });
     let old_version = old_versions.min();
@@ -204,7 +210,7 @@ async fn protect_groups(world: &World, node: u32, running: &Node) -> Infallible 
         let groups = cluster.borrow_and_update().groups.clone();
         let known = groups.len() + 1;
         world.note_groups(node, known, 0);
-        for members in groups.into_values().map(|group| group.founders) {
+        for members in groups.into_values().map(|group| group.initial_members) {
             world.limit_disk_loss();
             if members.len() < world.plan().nodes as usize {
                 members

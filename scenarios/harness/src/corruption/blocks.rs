@@ -14,6 +14,7 @@ const LOG_TAIL_BYTES: usize = 8192;
 
 /// The location of a block that has been corrupted.
 pub struct CorruptBlock {
+    /// The file that contains the block.
     pub path: PathBuf,
     offset: u64,
 }

@@ -1,3 +1,7 @@
+//! Compares the tables of all nodes at every entry of the log, and the audit log with the acknowledged changes.
+
+mod history;
+
 use history::{Fingerprint, History};
 use holdfast_host::Host;
 use holdfast_raft::Index;

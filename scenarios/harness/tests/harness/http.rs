@@ -1,6 +1,6 @@
 //! The engine's HTTP client and hyper's servers on simulated machines, in the clear and over TLS.
 
-use crate::world::*;
+use crate::{processes, world::*};
 use ::http::{Request as HttpRequest, Response as HttpResponse};
 use bytes::Bytes;
 use holdfast_host::Host;
@@ -281,7 +281,7 @@ fn child() {
 
 #[test]
 fn equal_in_two_processes() {
-    processes::check_equal("full::http::child", 4);
+    processes::check_equal("http::child", 4);
 }
 
 #[test]

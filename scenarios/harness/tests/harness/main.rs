@@ -3,5 +3,7 @@
 mod blobs;
 mod http;
 mod politeness;
+#[path = "../../../../sim/tests/sim/full/processes.rs"]
+mod processes;
 mod sqlite;
 mod world;

@@ -552,12 +552,16 @@ pub fn while_changing(chosen: &Chosen, percent: u32) -> Expected {
 pub fn with_byzantine_nodes(chosen: &Chosen, percent: u32, lies: &[Lie]) -> Expected {
     let plain = expected(chosen, percent);
     let has_bogus_contacts = lies.iter().any(|lie| lie.returns_bogus_contacts());
-    let misled = match (lies.contains(&Lie::Sybil), chosen.config.paths) {
-        (true, 1) => 0.015 * f64::from(percent),
-        (true, _) => 0.05,
+    let has_sybils = lies.contains(&Lie::Sybil);
+    let misled = if has_sybils && chosen.config.paths == 1 {
+        0.015 * f64::from(percent)
+    } else if has_sybils {
+        0.05
+    } else if has_bogus_contacts {
         // Discovering that a bogus contact does not exist costs queries, and a lookup has a limited query budget.
-        _ if has_bogus_contacts => 0.02 + 0.004 * f64::from(percent),
-        _ => 0.02,
+        0.02 + 0.004 * f64::from(percent)
+    } else {
+        0.02
     };
     Expected {
         miss: misled + unheard(chosen),

@@ -371,7 +371,7 @@ impl Watch for Inspector {
                         return;
                     }
                     // A node that accepts this as a response will list a contact that has never responded.
-                    _ if self.is_malformed => return,
+                    Body::Reply(_) | Body::Error(_) if self.is_malformed => return,
                     Body::Reply(reply) => (transaction, Some(reply.id)),
                     Body::Error(_) => (transaction, None),
                 }

@@ -127,7 +127,8 @@ impl Probes {
 
     /// Registers a probe. `honest` is the number of honest nodes before it.
     pub fn enlist(&mut self, now: u64, node: u32, id: Id, honest: u32) {
-        (self.began, self.honest) = (now, honest);
+        self.began = now;
+        self.honest = honest;
         self.all.push(Probe {
             node,
             id,

@@ -109,12 +109,14 @@ pub(super) fn choose(plan: &Plan) -> Chosen {
         .map(|node| {
             let family = rng.unit();
             let is_read_only = rng.chance(read_only);
-            let families = match family {
-                _ if !has_v6 => [true, false],
-                _ if node < WELL_KNOWN => [true, true],
-                lot if lot < 0.15 => [false, true],
-                lot if lot < 0.5 => [true, true],
-                _ => [true, false],
+            let families = if !has_v6 {
+                [true, false]
+            } else if node < WELL_KNOWN {
+                [true, true]
+            } else if family < 0.15 {
+                [false, true]
+            } else {
+                [true, family < 0.5]
             };
             Kind {
                 families,

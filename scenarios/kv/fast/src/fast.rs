@@ -299,7 +299,7 @@ pub fn watch_from(from: u64) -> Watch {
 impl Workload for KvWorkload {
     type Machine = Kv;
     type Call = KvCall;
-    type Answer = KvResponse;
+    type Response = KvResponse;
 
     fn call(&mut self, client: u32) -> KvCall {
         let actor = &mut self.actors[client as usize];
@@ -397,7 +397,7 @@ impl Workload for KvWorkload {
         }
     }
 
-    fn answer(&self, call: &KvCall, outcome: &holdfast_replica::Outcome) -> Option<KvResponse> {
+    fn response(&self, call: &KvCall, outcome: &holdfast_replica::Outcome) -> Option<KvResponse> {
         let outcome = workload::outcome(outcome)?;
         match (call, outcome) {
             (KvCall::Kv(call), outcome) => {

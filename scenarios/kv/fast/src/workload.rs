@@ -311,7 +311,7 @@ pub fn read(machine: &Kv, call: &Call) -> Response {
 pub fn outcome(outcome: &Outcome) -> Option<KvOutcome> {
     match outcome {
         Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => KvOutcome::decode(bytes),
-        Outcome::NotKept
+        Outcome::NotRetained
         | Outcome::StaleSequence
         | Outcome::SequenceReused
         | Outcome::UnknownSession => None,

@@ -75,7 +75,9 @@ impl PhaseContext<'_> {
     pub(super) fn client(&self, nodes: &[u32], retry: Retry) -> Client {
         let endpoints = nodes.iter().map(|n| self.endpoints[*n as usize].clone());
         let mut config = ClientConfig::new(endpoints.collect());
-        (config.retry, config.connect_timeout, config.attempt_timeout) = (retry, ATTEMPT, ATTEMPT);
+        config.retry = retry;
+        config.connect_timeout = ATTEMPT;
+        config.attempt_timeout = ATTEMPT;
         Client::new(self.host, config)
     }
 

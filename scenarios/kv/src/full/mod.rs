@@ -326,7 +326,7 @@ impl Process for Observed {
             LaunchFailure::Join(
                 JoinError::LeftBehind { .. }
                 | JoinError::Replica(StartError::Store {
-                    error: StoreError::Refused(_),
+                    error: StoreError::Rejected(_),
                     ..
                 }),
             ) => {
@@ -335,7 +335,7 @@ impl Process for Observed {
             }
             LaunchFailure::Join(
                 JoinError::StillThere { .. }
-                | JoinError::RecoveryRefused
+                | JoinError::RecoveryRejected
                 | JoinError::OtherData { .. }
                 | JoinError::Called { .. },
             ) => true,

@@ -151,7 +151,8 @@ impl SharedState {
     /// Disables the checks inside the nodes. Client-visible behaviour is still checked.
     pub(super) fn look_away(&self) {
         let mut observations = self.observations();
-        (observations.is_broken, observations.collected) = (true, u64::MAX);
+        observations.is_broken = true;
+        observations.collected = u64::MAX;
     }
 
     fn check(&self, checked: Result<(), Violation>) {

@@ -159,7 +159,8 @@ pub(super) async fn run_client(
                 generator.call();
                 generator.pause(PAUSE_NS);
             }
-            (drawn, pause) = (next.number, next.at_ns.saturating_sub(now));
+            drawn = next.number;
+            pause = next.at_ns.saturating_sub(now);
         } else if planned.are_planned() {
             break;
         }

@@ -67,7 +67,7 @@ impl World {
     fn open(&mut self) -> Checked<Result<Books, SegmentsError>> {
         loop {
             let opened = Books::open(&mut self.machine.disk, self.options.clone());
-            let Err(SegmentsError::Damaged { file, why: reason }) = &opened else {
+            let Err(SegmentsError::Corrupt { file, reason }) = &opened else {
                 return Ok(opened);
             };
             if self.machine.disk.power_failed() {
@@ -98,7 +98,7 @@ impl World {
                     return violation("storage", message);
                 }
                 Ok(()) => self.machine.note("damaged-file-mended"),
-                Err(SegmentsError::Damaged { .. }) if is_corrupt => {}
+                Err(SegmentsError::Corrupt { .. }) if is_corrupt => {}
                 Err(error) => return Ok(Err(error)),
             }
         }
@@ -132,7 +132,7 @@ impl World {
         let is_recorded = self
             .books
             .as_ref()
-            .is_some_and(|books| books.damage().is_some());
+            .is_some_and(|books| books.repairable_corruption().is_some());
         let has_disk_faults = self.profile.sync_error > 0.0
             || self.machine.disk.counts().errors > 0
             || self.machine.disk.power_failed();

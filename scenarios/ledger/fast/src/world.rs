@@ -76,7 +76,7 @@ impl World {
         let options = BooksOptions {
             // Small parts cause many merges, and large ones keep the history in memory.
             part: *rng.pick(&[1, 4, 8, 8, 8, 32, 200, 1 << 16]),
-            mends: true,
+            repairs: true,
             ..BooksOptions::new(PathBuf::from(BOOKS), IDENTITY)
         };
         let mut rates = Rates {
@@ -191,9 +191,7 @@ impl World {
 
     /// Runs an action in which one disk operation may fail. The process must then exit.
     fn with_io_error(&mut self, action: impl FnOnce(&mut World) -> Checked) -> Checked {
-        let Machine {
-            disk, draws: rng, ..
-        } = &mut self.machine;
+        let Machine { disk, rng, .. } = &mut self.machine;
         let errors = disk.fatal_errors();
         if rng.chance(self.rates.io_error) {
             disk.fail_after(Some(rng.magnitude(1, 60) - 1));

@@ -51,7 +51,7 @@ impl Search<'_> {
     fn measure(&self, plan: &Plan, detail: Detail) -> Result<Measurement, RunError> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["--", &self.scenario.path]);
-        Ok(child::run(command, (plan, detail), Duration::MAX)?.0)
+        Ok(child::run(command, plan, detail, Duration::MAX)?.0)
     }
 
     /// Runs one plan, and writes its HTML report.
@@ -144,13 +144,14 @@ impl Search<'_> {
             summary::print_failed_requests(&run.requests);
         }
         // A shorter run would have other statistics. A script expects the faults that its file lists.
-        let is_shrinkable = match failure.property.as_str() {
+        let scenario_file = &self.scenario.file;
+        let allows_shrinking = match failure.property.as_str() {
             Property::STARTUP | Property::AVAILABILITY | Property::LATENCY => false,
-            _ if self.scenario.file.seed.is_some() => false,
-            Property::REQUEST => self.scenario.file.fault.is_empty(),
-            Property::WRITES_RESUME => self.scenario.file.random.is_some(),
+            Property::REQUEST => scenario_file.fault.is_empty(),
+            Property::WRITES_RESUME => scenario_file.random.is_some(),
             _ => true,
         };
+        let is_shrinkable = allows_shrinking && scenario_file.seed.is_none();
         let mut found = self.shrink(
             plan,
             if is_shrinkable {

@@ -60,7 +60,8 @@ impl Invalid {
                 let Some((start, child)) = child(item, step) else {
                     break;
                 };
-                (offset, item) = (start.unwrap_or(offset), child);
+                offset = start.unwrap_or(offset);
+                item = child;
             }
         }
         FileError::at(file, text, offset, self.message)

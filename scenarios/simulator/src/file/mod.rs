@@ -20,8 +20,8 @@ pub(crate) use sweep::Variants;
 pub(crate) use syntax::{Expect, Link, Time};
 
 use error::{Checked, invalid, require};
-use holdfast_node::config::EngineConfig;
 use holdfast_cluster::config::explain;
+use holdfast_node::config::EngineConfig;
 use holdfast_record::Lane;
 use holdfast_sim::{
     full::FaultId,

@@ -31,15 +31,15 @@ pub(super) fn read(file: &File, fields: &mut Fields<'_>) -> Checked<Partition> {
     let key = fields.key("partition");
     let value: Value = fields.required("partition")?;
     let lists = items(&value).iter().filter(|item| item.is_array()).count();
-    let groups = match lists {
-        0 => std::slice::from_ref(&value),
-        _ if lists == items(&value).len() => items(&value),
-        _ => {
-            return Err(invalid(
-                key,
-                "write each group as a list, as in [[1, 2], [3]]",
-            ));
-        }
+    let groups = if lists == 0 {
+        std::slice::from_ref(&value)
+    } else if lists == items(&value).len() {
+        items(&value)
+    } else {
+        return Err(invalid(
+            key,
+            "write each group as a list, as in [[1, 2], [3]]",
+        ));
     };
 
     let mut partition = Partition::default();

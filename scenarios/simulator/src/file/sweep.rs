@@ -56,10 +56,14 @@ impl Scenario {
         let mut item = document.as_item_mut();
         for step in setting.split('.') {
             // The tables of an array are numbered from 1.
-            let child = match step.parse::<usize>() {
-                Ok(number) if item.is_array_of_tables() => item.get_mut(number.wrapping_sub(1)),
-                _ if item.is_none() || item.is_table_like() => item.get_mut(step),
-                _ => None,
+            let child = if let Ok(number) = step.parse::<usize>()
+                && item.is_array_of_tables()
+            {
+                item.get_mut(number.wrapping_sub(1))
+            } else if item.is_none() || item.is_table_like() {
+                item.get_mut(step)
+            } else {
+                None
             };
             let message = format!(
                 "`{setting}` is not a setting. Number the tables of a list, as in workload.1.clients"

@@ -6,7 +6,9 @@
 
 use super::figures::{Request, RequestError};
 use crate::file::{Measured, Scenario, Store};
-use holdfast_client::{Call, Client, ClientConfig, ClientError, Condition, Effect, wire::Consistency};
+use holdfast_client::{
+    Call, Client, ClientConfig, ClientError, Condition, Effect, wire::Consistency,
+};
 use holdfast_harness::cluster::endpoints;
 use holdfast_host::{Host, race::first};
 use holdfast_record::what_if::Sample;

@@ -62,7 +62,7 @@ pub fn smaller(args: &RunArgs, timeout: Duration) -> Result<Shrunk, String> {
         Some((index, failed_at))
     });
     let cpu_ms = cpu_ms().unwrap_or(0);
-    let turn = turning_point(&runner, &small, &failure, (2 * limit, until), &runs);
+    let turn = turning_point(&runner, &small, &failure, 2 * limit, until, &runs);
     Ok(Shrunk {
         turn,
         cpu_ms,
@@ -102,7 +102,8 @@ fn turning_point(
     runner: &Runner,
     plan: &Plan,
     failure: &Failure,
-    (seconds, until): (u64, Instant),
+    seconds: u64,
+    until: Instant,
     runs: &AtomicUsize,
 ) -> Option<TurnInfo> {
     let failed = runner.run(Source::Plan(plan), seconds).ok()?.failure?;

@@ -11,6 +11,7 @@ use crate::{
     record::{Stepped, in_fast_lane},
 };
 use holdfast_host::{UnixTime, write_durably};
+use holdfast_planted::select;
 use holdfast_record::TimelineEvent;
 use holdfast_replica::DiskMachine;
 use holdfast_sim::{
@@ -117,7 +118,10 @@ impl Machine {
         source_disk: &mut SimDisk,
     ) -> Result<(), Stop> {
         let now = UnixTime::from_nanos(0);
-        let expected = source.content_hash(source_disk, now)?;
+        let expected = {
+            let _correct = select(None);
+            source.content_hash(source_disk, now)?
+        };
         let actual = replica.content_hash(&mut self.disk, now)?;
         if actual != expected {
             let difference = mismatch(&expected, &actual);
@@ -125,7 +129,10 @@ impl Machine {
             return Err(Stop::Broken("convergence", message));
         }
 
-        let snapshot = snapshot_bytes(&source.hold(source_disk, now, Path::new(""))?, source_disk)?;
+        let snapshot = {
+            let _correct = select(None);
+            snapshot_bytes(&source.hold(source_disk, now, Path::new(""))?, source_disk)?
+        };
         write_durably(&mut self.disk, directory, "received", &snapshot)?;
         replica.replace(&mut self.disk, now, &directory.join("received"))?;
         Ok(())

@@ -128,14 +128,16 @@ fn attempt<W: Workload, T>(
         machine.log.result(|| "an fsync fails".to_owned());
     }
 
+    let is_broken = matches!(result, Err(Stop::Broken(..)));
+    if !is_broken && machine.disk.power_failed() {
+        machine
+            .log
+            .result(|| "interrupted by a disk failure".to_owned());
+        return Ok(None);
+    }
+
     match result {
         Err(Stop::Broken(property, message)) => Err(Violation::new(property, message).at(0)),
-        _ if machine.disk.power_failed() => {
-            machine
-                .log
-                .result(|| "interrupted by a disk failure".to_owned());
-            Ok(None)
-        }
         Ok(value) => {
             machine.disk.keep_power();
             Ok(Some(value))

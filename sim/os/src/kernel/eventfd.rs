@@ -35,11 +35,10 @@ impl Object for EventFd {
         let Some(buffer) = buffer.first_chunk_mut::<BYTES>() else {
             return errno(libc::EINVAL);
         };
-        let taken = match self.count {
-            0 => return Err(WOULD_BLOCK),
-            _ if self.is_semaphore => 1,
-            count => count,
-        };
+        if self.count == 0 {
+            return Err(WOULD_BLOCK);
+        }
+        let taken = if self.is_semaphore { 1 } else { self.count };
 
         *buffer = taken.to_ne_bytes();
         self.count -= taken;

@@ -50,13 +50,17 @@ pub(crate) unsafe fn futex(
                 return Some(fail_with(libc::EAGAIN).into());
             }
 
-            let deadline = timeout.map(to_duration).map(|time| match operation {
-                libc::FUTEX_WAIT => thread.deadline_after(time),
-                _ if is_wall_clock => thread
-                    .process
-                    .clocks()
-                    .to_monotonic(libc::CLOCK_REALTIME, time),
-                _ => time,
+            let deadline = timeout.map(to_duration).map(|time| {
+                if operation == libc::FUTEX_WAIT {
+                    thread.deadline_after(time)
+                } else if is_wall_clock {
+                    thread
+                        .process
+                        .clocks()
+                        .to_monotonic(libc::CLOCK_REALTIME, time)
+                } else {
+                    time
+                }
             });
             let is_woken = thread.wait(Wait { address, deadline });
             Some(if is_woken {

@@ -203,10 +203,12 @@ impl<'call> Pointer<'call> {
 
     fn checked<T>(self, len: usize) -> Result<*mut T> {
         let pointer = ptr::with_exposed_provenance_mut::<T>(self.address);
-        match len {
-            0 => Ok(ptr::dangling_mut()),
-            _ if pointer.is_null() || !pointer.is_aligned() => errno(libc::EFAULT),
-            _ => Ok(pointer),
+        if len == 0 {
+            Ok(ptr::dangling_mut())
+        } else if pointer.is_null() || !pointer.is_aligned() {
+            errno(libc::EFAULT)
+        } else {
+            Ok(pointer)
         }
     }
 }

@@ -25,8 +25,10 @@ pub(crate) fn serve(call: &Call) -> Option<c_long> {
     }
     let Some(thread) = current_thread() else {
         // The simulator calls and drops the wakers of a machine's runtime.
+        if call.int(0) < FIRST_DESCRIPTOR {
+            return None;
+        }
         let result = match call.number {
-            _ if call.int(0) < FIRST_DESCRIPTOR => return None,
             SYS_write => descriptors::write(call),
             SYS_close => descriptors::close(call),
             SYS_fcntl => descriptors::control(call),

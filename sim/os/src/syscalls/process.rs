@@ -21,10 +21,12 @@ pub(super) fn read_clock(call: &Call) -> Result<usize> {
 /// `nanosleep` and `clock_nanosleep`.
 pub(super) fn sleep(thread: &Thread, call: &Call) -> Result<usize> {
     let time = |index| call.pointer(index).read().map(|time| to_duration(&time));
-    let deadline = match call.number {
-        libc::SYS_nanosleep => thread.deadline_after(time(0)?),
-        _ if call.int(1) & libc::TIMER_ABSTIME == 0 => thread.deadline_after(time(2)?),
-        _ => thread.process.clocks().to_monotonic(call.int(0), time(2)?),
+    let deadline = if call.number == libc::SYS_nanosleep {
+        thread.deadline_after(time(0)?)
+    } else if call.int(1) & libc::TIMER_ABSTIME == 0 {
+        thread.deadline_after(time(2)?)
+    } else {
+        thread.process.clocks().to_monotonic(call.int(0), time(2)?)
     };
     thread.sleep_until(Some(deadline));
     Ok(0)

@@ -98,10 +98,14 @@ impl Parser {
     }
 
     fn after_headers(&self, request: &str) -> State {
+        let responds_to_head = self.status.is_some() && request.starts_with("HEAD ");
+        if responds_to_head || matches!(self.status, Some(100..200 | 204 | 304)) {
+            return State::StartLine;
+        }
+        if self.is_chunked {
+            return State::ChunkSize;
+        }
         match (self.status, self.content_length) {
-            (Some(100..200 | 204 | 304), _) => State::StartLine,
-            (Some(_), _) if request.starts_with("HEAD ") => State::StartLine,
-            _ if self.is_chunked => State::ChunkSize,
             (_, Some(0)) | (None, None) => State::StartLine,
             (_, Some(length)) => State::Body(length),
             // The body ends with the connection.

@@ -185,7 +185,8 @@ impl Shrinker<'_, '_> {
 
         self.restarts = other.restarts;
         if excess(&other.plan) < excess(&self.plan) {
-            (self.plan, self.failed_at) = (other.plan, other.failed_at);
+            self.plan = other.plan;
+            self.failed_at = other.failed_at;
         }
     }
 
@@ -263,7 +264,8 @@ impl Shrinker<'_, '_> {
     /// Returns the plan with a different horizon and recovery time.
     fn until(&self, horizon_ns: u64, liveness_ns: u64) -> Plan {
         let mut plan = self.plan.clone();
-        (plan.horizon_ns, plan.liveness_ns) = (horizon_ns, liveness_ns);
+        plan.horizon_ns = horizon_ns;
+        plan.liveness_ns = liveness_ns;
         plan.faults.retain(|fault| fault.at_ns < horizon_ns);
         plan.events.retain(|event| event.at_ns < horizon_ns);
         for fault in &mut plan.faults {

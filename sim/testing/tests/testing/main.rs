@@ -11,6 +11,7 @@ mod faults;
 mod linux;
 mod lock;
 mod machines;
+mod manual;
 mod networks;
 mod orders;
 mod register;

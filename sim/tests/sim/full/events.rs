@@ -71,7 +71,8 @@ fn on_send(then: Reaction, adjust: impl FnOnce(&mut Trigger)) -> Plan {
 #[test]
 fn a_trigger_skips_and_then_fires_a_number_of_times() {
     let plan = on_send(Reaction::Fail, |trigger| {
-        (trigger.skip, trigger.times) = (1, 2)
+        trigger.skip = 1;
+        trigger.times = 2;
     });
     assert_eq!(successes(plan, send), [1, 2, 3, 6, 7, 8, 9, 10, 11]);
 }

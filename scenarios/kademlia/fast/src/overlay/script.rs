@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 /// plan's `calls` omit. The default includes every step.
 ///
 /// ```
-/// use holdfast_sim::{overlay::Script, plan::Plan};
+/// use holdfast_kademlia_fast_lane::overlay::Script;
+/// use holdfast_sim::plan::Plan;
 ///
 /// let mut plan = Plan::quiet("ping", 7, 1, 1);
 /// let mut script = Script::new(&plan);

@@ -642,8 +642,11 @@ impl<A: Adversary, W: Watch> Overlay<A, W> {
             transport.counts.sent += 1;
             transport.counts.sent_bytes += datagram.len() as u64;
             self.watch.sent(now, node, to, datagram);
+            if is_mute {
+                transport.counts.blocked += 1;
+                continue;
+            }
             match self.addresses.index(to) {
-                _ if is_mute => transport.counts.blocked += 1,
                 Some(to) if to < known => transport.transmit(now, node, to, datagram),
                 _ => transport.counts.unheard += 1,
             }

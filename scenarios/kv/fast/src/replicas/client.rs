@@ -68,7 +68,7 @@ pub(super) enum Reply<A> {
 /// The next step after an attempt ends.
 pub(super) enum Next<W: Workload> {
     /// The call is complete.
-    Over(Operation<W::Call, W::Answer>),
+    Over(Operation<W::Call, W::Response>),
     /// The call definitely failed, and is omitted from the history.
     Rejected(W::Call),
     /// Retry after the delay.
@@ -103,7 +103,7 @@ impl<W: Workload> Client<W> {
     }
 
     /// Returns the call in flight as an operation with an indeterminate outcome.
-    pub fn unfinished(&self) -> Option<Operation<W::Call, W::Answer>> {
+    pub fn unfinished(&self) -> Option<Operation<W::Call, W::Response>> {
         let (ClientState::Waiting(pending) | ClientState::Asking(pending)) = &self.state else {
             return None;
         };
@@ -154,7 +154,7 @@ impl<W: Workload> Client<W> {
     pub fn attempt_ended(
         &mut self,
         now: u64,
-        reply: Option<Reply<W::Answer>>,
+        reply: Option<Reply<W::Response>>,
         is_command: bool,
     ) -> Next<W> {
         let ClientState::Asking(mut pending) =

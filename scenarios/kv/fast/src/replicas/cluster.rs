@@ -80,7 +80,7 @@ pub const MARKS: &[&str] = &[
 #[derive(Clone, Debug)]
 pub(super) enum Event<W: Workload> {
     /// A message reaches its receiver.
-    Arrive(Envelope<W::Call, W::Answer>),
+    Arrive(Envelope<W::Call, W::Response>),
     /// A replica's timer.
     Timer { node: u32, generation: u32 },
     /// A process has finished reading its state from disk.
@@ -177,7 +177,7 @@ pub struct Cluster<W: Workload> {
     pub(super) checker: RaftChecker,
     /// The reference state: the committed log, applied independently of all nodes.
     pub(super) reference: State<W::Machine>,
-    history: Vec<Operation<W::Call, W::Answer>>,
+    history: Vec<Operation<W::Call, W::Response>>,
     pub(super) counts: Counts,
     marks: Marks,
     pub(super) violation: Option<(u64, Violation)>,
@@ -292,7 +292,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Returns the client operations, in completion order.
-    pub fn history(&self) -> &[Operation<W::Call, W::Answer>] {
+    pub fn history(&self) -> &[Operation<W::Call, W::Response>] {
         &self.history
     }
 
@@ -513,7 +513,7 @@ impl<W: Workload> Cluster<W> {
         self.send(nodes + client, node, 128, body);
     }
 
-    pub(super) fn reply(&mut self, to: u32, attempt: u64, reply: Reply<W::Answer>) {
+    pub(super) fn reply(&mut self, to: u32, attempt: u64, reply: Reply<W::Response>) {
         let client = to - self.setup.plan.nodes;
         let state = &self.clients[client as usize];
         let ClientState::Asking(pending) = &state.state else {
@@ -530,7 +530,7 @@ impl<W: Workload> Cluster<W> {
         self.attempt_ended(client, Some(reply));
     }
 
-    fn attempt_ended(&mut self, client: u32, reply: Option<Reply<W::Answer>>) {
+    fn attempt_ended(&mut self, client: u32, reply: Option<Reply<W::Response>>) {
         let state = &mut self.clients[client as usize];
         let ClientState::Asking(Pending { call, .. }) = &state.state else {
             return;
@@ -573,7 +573,7 @@ impl<W: Workload> Cluster<W> {
                 if let Some((_, response)) = &operation.returned {
                     let checked = self
                         .workload
-                        .check_answer(client, &operation.call, response);
+                        .check_response(client, &operation.call, response);
                     self.check(checked);
                 }
                 self.record_operation(operation);
@@ -583,7 +583,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Adds an operation to the history and to the timeline.
-    fn record_operation(&mut self, operation: Operation<W::Call, W::Answer>) {
+    fn record_operation(&mut self, operation: Operation<W::Call, W::Response>) {
         let lane = self.setup.plan.nodes + operation.client;
         self.trace.timeline(|t| {
             let response = operation

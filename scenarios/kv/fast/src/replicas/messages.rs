@@ -23,7 +23,7 @@ impl<W: Workload> Cluster<W> {
         from: u32,
         to: u32,
         bytes: usize,
-        body: EnvelopeBody<W::Call, W::Answer>,
+        body: EnvelopeBody<W::Call, W::Response>,
     ) {
         let deliveries = self.links.transmit(self.now, from, to, bytes as u64);
         let arrivals = deliveries.times();
@@ -63,7 +63,7 @@ impl<W: Workload> Cluster<W> {
         }
     }
 
-    pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Answer>) {
+    pub(super) fn arrive(&mut self, envelope: Envelope<W::Call, W::Response>) {
         let from = envelope.from;
         let to = envelope.to;
         if let EnvelopeBody::Peer(message) = &envelope.body {
@@ -215,8 +215,8 @@ impl<W: Workload> Cluster<W> {
                 let machine = running.replica.state().machine();
                 Reply::Response(self.workload.read(machine, &call))
             }
-            Ok(Some(holdfast_replica::Outcome::NotKept)) => Reply::NotCached,
-            Ok(Some(outcome)) => match self.workload.answer(&call, outcome) {
+            Ok(Some(holdfast_replica::Outcome::NotRetained)) => Reply::NotCached,
+            Ok(Some(outcome)) => match self.workload.response(&call, outcome) {
                 Some(response) => Reply::Response(response),
                 None => Reply::Nonsense(format!("{outcome:?}")),
             },

@@ -163,7 +163,8 @@ impl Monitor {
                 self.followers.fill(Follower::default());
                 self.active_since = now;
                 if let Some(reported) = reported {
-                    (reported.role, reported.term) = (role, term);
+                    reported.role = role;
+                    reported.term = term;
                 }
             }
             (Event::Leader { leader, .. }, Some(reported)) => reported.leader = leader,

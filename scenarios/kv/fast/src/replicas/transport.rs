@@ -18,7 +18,8 @@ pub(super) fn has_reports(seed: u64) -> bool {
 impl<W: Workload> Cluster<W> {
     /// Makes the reports that precede the arrival of a message of this size.
     pub(super) fn report_arrival(&mut self, from: u32, to: u32, bytes: usize) {
-        let (sender, receiver) = (u64::from(from) + 1, u64::from(to) + 1);
+        let sender = u64::from(from) + 1;
+        let receiver = u64::from(to) + 1;
         if self.nodes[to as usize].running.is_none() {
             self.report(from, "unreachable_report", |running, now| {
                 running.replica.handle_unreachable(now, receiver);

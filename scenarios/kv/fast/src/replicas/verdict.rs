@@ -88,7 +88,7 @@ impl<W: Workload> Cluster<W> {
     }
 
     /// Records whether a completed call is the write or the read that each client must complete after recovery.
-    pub(super) fn note_served(&mut self, client: u32, operation: &Operation<W::Call, W::Answer>) {
+    pub(super) fn note_served(&mut self, client: u32, operation: &Operation<W::Call, W::Response>) {
         if operation.called < self.recovery_deadline() {
             return;
         }

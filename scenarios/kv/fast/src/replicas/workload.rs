@@ -15,7 +15,7 @@ pub trait Workload: Clone {
     /// A client request.
     type Call: Clone + Debug + Display + Hash;
     /// A response.
-    type Answer: Clone + Debug + Display + Hash;
+    type Response: Clone + Debug + Display + Hash;
 
     /// Generates the next call of `client`.
     fn call(&mut self, client: u32) -> Self::Call;
@@ -45,10 +45,10 @@ pub trait Workload: Clone {
     fn committed(&mut self, machine: &Self::Machine);
 
     /// Serves a read from a replica's state.
-    fn read(&self, machine: &Self::Machine, call: &Self::Call) -> Self::Answer;
+    fn read(&self, machine: &Self::Machine, call: &Self::Call) -> Self::Response;
 
     /// Converts a command's outcome to a response. Returns `None` if it is not a valid outcome of `call`.
-    fn answer(&self, call: &Self::Call, outcome: &Outcome) -> Option<Self::Answer>;
+    fn response(&self, call: &Self::Call, outcome: &Outcome) -> Option<Self::Response>;
 
     /// Checks the outcome of the next committed command.
     fn check_applied(&mut self, _entry: &Entry, _outcome: &[u8]) -> Result<(), Violation> {
@@ -56,17 +56,17 @@ pub trait Workload: Clone {
     }
 
     /// Checks a response when it reaches its client.
-    fn check_answer(
+    fn check_response(
         &self,
         _client: u32,
         _call: &Self::Call,
-        _response: &Self::Answer,
+        _response: &Self::Response,
     ) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called when `client` receives a response.
-    fn learn(&mut self, client: u32, call: &Self::Call, response: &Self::Answer);
+    fn learn(&mut self, client: u32, call: &Self::Call, response: &Self::Response);
 }
 
 /// One operation as its client observed it. Times are in simulated nanoseconds.

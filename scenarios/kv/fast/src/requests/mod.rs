@@ -209,7 +209,7 @@ impl Position {
 impl Workload for Requests {
     type Machine = Kv;
     type Call = Request;
-    type Answer = Reply;
+    type Response = Reply;
 
     fn call(&mut self, client: u32) -> Request {
         let at = self.position();
@@ -282,7 +282,7 @@ impl Workload for Requests {
         }
     }
 
-    fn answer(&self, _call: &Request, outcome: &Outcome) -> Option<Reply> {
+    fn response(&self, _call: &Request, outcome: &Outcome) -> Option<Reply> {
         workload::outcome(outcome).map(Reply::Outcome)
     }
 
@@ -315,7 +315,7 @@ impl Workload for Requests {
         Ok(())
     }
 
-    fn check_answer(&self, client: u32, call: &Request, reply: &Reply) -> Result<(), Violation> {
+    fn check_response(&self, client: u32, call: &Request, reply: &Reply) -> Result<(), Violation> {
         match self.fault(call, reply, self.clients[client as usize].called_after) {
             Some(reason) => Err(Violation::new(
                 "model",

@@ -62,8 +62,10 @@ fn text(bytes: &[u8]) -> String {
 
 fn range(keys: &KeyRange) -> String {
     let start = text(keys.start());
+    if *keys == KeyRange::key(keys.start().clone()) {
+        return start;
+    }
     match keys.end() {
-        _ if *keys == KeyRange::key(keys.start().clone()) => start,
         Some(end) => format!("{start}..{}", text(end)),
         None => format!("{start}.."),
     }

@@ -45,7 +45,7 @@ struct Adders {
 impl Workload for Adders {
     type Machine = Sum;
     type Call = bool;
-    type Answer = u64;
+    type Response = u64;
 
     fn call(&mut self, _client: u32) -> bool {
         self.calls += 1;
@@ -84,7 +84,7 @@ impl Workload for Adders {
         machine.0
     }
 
-    fn answer(&self, _adds: &bool, outcome: &Outcome) -> Option<u64> {
+    fn response(&self, _adds: &bool, outcome: &Outcome) -> Option<u64> {
         match outcome {
             Outcome::Applied(bytes) | Outcome::Duplicate(bytes) => {
                 Some(u64::from_le_bytes(bytes.as_ref().try_into().ok()?))
@@ -164,7 +164,7 @@ fn run(plan: Plan) -> Cluster<Adders> {
     let mut cluster = cluster(plan);
     cluster.run();
     assert_eq!(cluster.violation(), None);
-    assert!(cluster.counts().answered > 500, "{:?}", cluster.counts());
+    assert!(cluster.counts().completed > 500, "{:?}", cluster.counts());
     cluster
 }
 
@@ -257,7 +257,7 @@ fn a_disk_is_slow_until_the_last_of_its_faults_ends() {
         for (fault, end) in plan.faults.iter_mut().zip(ends) {
             fault.until_ns = Some(end * SECOND);
         }
-        run(plan).counts().answered
+        run(plan).counts().completed
     };
     let short = count_responses(vec![slow(500)], &[7]);
     let long = count_responses(vec![slow(500)], &[15]);

@@ -66,9 +66,10 @@ pub fn explore(
     let first = match (saved, args.seed, catalog.first_plan(&args.scenario, lane)) {
         (Some(plan), ..) | (None, None, Some(plan)) => plan,
         (None, Some(seed), _) => of_seed(seed)?,
-        _ if args.scenario == RAFT => {
+        (None, None, None) if args.scenario == RAFT => {
             let mut plan = Plan::quiet(RAFT, 0, NODES, LASTS_NS);
-            (plan.lane, plan.liveness_ns) = (lane, 0);
+            plan.lane = lane;
+            plan.liveness_ns = 0;
             plan
         }
         // The first seed with several nodes has the size and duration that the workload needs.
