@@ -94,17 +94,17 @@ impl Reader<'_> {
             if pushed?.is_continue() {
                 continue;
             }
-            return match output.stopped {
-                Some(Stopped::Bomb) => Err(FetchError::Bomb {
+            if matches!(output.stopped, Some(Stopped::Bomb)) {
+                return Err(FetchError::Bomb {
                     encoded: output.transferred.encoded,
                     ratio: self.limits.max_ratio,
-                }),
-                _ if is_prefix => {
-                    let is_at_end = self.drain(&mut body).await;
-                    Ok(output.finish(true, is_at_end))
-                }
-                _ => Err(FetchError::DecodedTooLarge { limit: output.max }),
-            };
+                });
+            }
+            if !is_prefix {
+                return Err(FetchError::DecodedTooLarge { limit: output.max });
+            }
+            let is_at_end = self.drain(&mut body).await;
+            return Ok(output.finish(true, is_at_end));
         }
         decoder.finish()?;
         Ok(output.finish(false, true))

@@ -4,7 +4,6 @@ use crate::{
     BodyPolicy, Client, CookieJar, FetchError, Head, Request, Response, Timings,
     client::authorize,
     exchange::{Call, Choose},
-    mutant::Mutant,
 };
 use bytes::Bytes;
 use holdfast_host::BoxFuture;
@@ -210,8 +209,7 @@ impl Chain<'_> {
         let now = self.client.host().unix_time();
         let cookies = self.cookies.header(&self.url, now);
         let without_fragment = &self.url[..url::Position::AfterQuery];
-        let mutant = self.client.config().mutant;
-        let with = if planted!(mutant, LoopWithoutCookies) {
+        let with = if planted!("loop-without-cookies") {
             None
         } else {
             cookies.clone()

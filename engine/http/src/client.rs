@@ -4,7 +4,7 @@ use crate::{
     BodyPolicy, ClientConfig, ConfigError, FetchError, Head, Origin, Request, Response, Stage,
     exchange::{Call, Choose, ExchangeError, Exchanger, OriginSlot},
     origin::Origins,
-    pool::Pool,
+    pool::{ConnectionCounts, Pool},
     tls::{self, Roots},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -48,12 +48,7 @@ impl Client {
         let tls = tls::client(host, roots)?;
         let config = Arc::new(config);
         let limits = &config.limits;
-        let origins = Origins::new(
-            limits.max_origins,
-            limits.max_per_origin,
-            config.gap,
-            config.mutant,
-        );
+        let origins = Origins::new(limits.max_origins, limits.max_per_origin, config.gap);
         let pool = Pool::new(host, config.clone(), tls);
         Ok(Client {
             inner: Arc::new(Inner {
@@ -80,9 +75,10 @@ impl Client {
 
     /// Returns the client's current resource usage.
     pub fn holdings(&self) -> Holdings {
-        let (idle, connections) = self.inner.exchanger.pool.counts();
+        let pool = &self.inner.exchanger.pool;
+        let ConnectionCounts { idle, open } = pool.counts();
         Holdings {
-            connections,
+            connections: open,
             idle,
             origins: self.inner.origins.len(),
         }

@@ -1,6 +1,6 @@
 //! Client configuration and its defaults.
 
-use crate::{Origin, mutant::Mutant, tls::TlsError};
+use crate::{Origin, tls::TlsError};
 use http::{HeaderMap, HeaderValue};
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 use thiserror::Error;
@@ -37,8 +37,6 @@ pub struct ClientConfig {
     pub timeouts: Timeouts,
     /// Size and count limits.
     pub limits: Limits,
-    /// A planted bug to enable. Has an effect only with debug assertions.
-    pub mutant: Option<Mutant>,
 }
 
 impl Default for ClientConfig {
@@ -53,7 +51,6 @@ impl Default for ClientConfig {
             gap: Duration::ZERO,
             timeouts: Timeouts::default(),
             limits: Limits::default(),
-            mutant: None,
         }
     }
 }

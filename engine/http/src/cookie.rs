@@ -76,14 +76,14 @@ impl CookieJar {
 
     /// Stores one `Set-Cookie` field (RFC 6265, sections 5.2 and 5.3).
     pub fn store_one(&mut self, url: &Url, field: &str, now: UnixTime) {
-        let Some((cookie, is_dead)) = parse(url, field, now) else {
+        let Some(SetCookie { cookie, is_expired }) = parse(url, field, now) else {
             return;
         };
         let is_same = |old: &Cookie| {
             old.name == cookie.name && old.domain == cookie.domain && old.path == cookie.path
         };
         let old = self.cookies.iter().position(is_same);
-        if is_dead {
+        if is_expired {
             if let Some(at) = old {
                 self.cookies.remove(at);
             }
@@ -140,8 +140,14 @@ impl CookieJar {
     }
 }
 
-/// Parses a field. Returns the cookie and whether it has already expired, in which case it only deletes an earlier one.
-fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
+/// A `Set-Cookie` field.
+struct SetCookie {
+    cookie: Cookie,
+    /// An expired cookie only deletes an earlier one.
+    is_expired: bool,
+}
+
+fn parse(url: &Url, field: &str, now: UnixTime) -> Option<SetCookie> {
     let is_control = |c: char| c.is_ascii_control() && c != '\t';
     if field.contains(is_control) {
         return None;
@@ -182,7 +188,8 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
             "domain" => {
                 let domain = value.strip_prefix('.').unwrap_or(value);
                 if domain.is_empty() {
-                    (cookie.domain, cookie.is_host_only) = (host.to_owned(), true);
+                    cookie.domain = host.to_owned();
+                    cookie.is_host_only = true;
                 } else {
                     cookie.domain = domain.to_ascii_lowercase();
                     cookie.is_host_only = false;
@@ -229,8 +236,8 @@ fn parse(url: &Url, field: &str, now: UnixTime) -> Option<(Cookie, bool)> {
         None => expires,
     }
     .map(|end: UnixTime| end.min(latest));
-    let is_dead = cookie.expires.is_some_and(|end| end <= now);
-    Some((cookie, is_dead))
+    let is_expired = cookie.expires.is_some_and(|end| end <= now);
+    Some(SetCookie { cookie, is_expired })
 }
 
 fn trim(text: &str) -> &str {

@@ -46,7 +46,6 @@ impl fmt::Display for Stage {
 ///
 /// [`name`](FetchError::name) is stable and machine-readable; `Display` is human-readable.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum FetchError {
     /// The URL cannot be requested.
     #[error("the URL cannot be requested: {detail}")]
@@ -76,7 +75,7 @@ pub enum FetchError {
     },
     /// The connection was refused.
     #[error("{address} refused the connection")]
-    Refused {
+    ConnectionRefused {
         /// The last address that was tried.
         address: SocketAddr,
     },
@@ -221,7 +220,7 @@ impl FetchError {
             FetchError::UnsupportedScheme { .. } => "unsupported-scheme",
             FetchError::NameNotFound { .. } => "name-not-found",
             FetchError::NameLookup { .. } => "name-lookup-failed",
-            FetchError::Refused { .. } => "connection-refused",
+            FetchError::ConnectionRefused { .. } => "connection-refused",
             FetchError::Unreachable { .. } => "unreachable",
             FetchError::AddressNotAllowed { .. } => "address-not-allowed",
             FetchError::Reset { .. } => "connection-reset",
@@ -251,7 +250,7 @@ impl FetchError {
         matches!(
             self,
             FetchError::NameLookup { .. }
-                | FetchError::Refused { .. }
+                | FetchError::ConnectionRefused { .. }
                 | FetchError::Unreachable { .. }
                 | FetchError::Reset { .. }
                 | FetchError::Closed
@@ -368,7 +367,7 @@ pub(crate) fn from_connect(
     timeout: Duration,
 ) -> FetchError {
     match error.kind() {
-        io::ErrorKind::ConnectionRefused => FetchError::Refused { address },
+        io::ErrorKind::ConnectionRefused => FetchError::ConnectionRefused { address },
         io::ErrorKind::TimedOut => FetchError::Timeout {
             stage: Stage::Connect,
             after: timeout,

@@ -184,7 +184,6 @@ impl Channel {
     }
 
     /// Starts HTTP/2 on an established stream.
-    #[doc(hidden)]
     pub fn over(host: &Host, stream: Stream) -> BoxFuture<'_, Result<Channel, Status>> {
         Box::pin(async move {
             let to = stream.peer_addr();

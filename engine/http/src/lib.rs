@@ -7,19 +7,16 @@
 //! The client is not a browser: it runs no scripts, has no cache, and keeps cookies only for one redirect chain. It
 //! does not enforce robots.txt itself, but calls a [`Gate`] before every hop.
 
-#[doc(hidden)]
 pub mod authority;
 mod body;
 mod chain;
 mod client;
 mod coding;
-mod compat;
 mod config;
 mod cookie;
 mod error;
 mod exchange;
 pub mod grpc;
-mod mutant;
 mod origin;
 mod pool;
 mod request;
@@ -32,11 +29,9 @@ pub use body::BodyPolicy;
 pub use chain::{Fetched, Gate, GateError, Hop, OpenGate};
 pub use client::{Client, Holdings};
 pub use coding::{CodingError, Decoder};
-pub use compat::*;
 pub use config::{Addresses, ClientConfig, ConfigError, Limits, Plain, Timeouts};
 pub use cookie::{Cookie, CookieJar};
 pub use error::{FetchError, Stage};
-pub use mutant::Mutant;
 pub use origin::{Origin, Scheme};
 pub use request::{Request, RequestError};
 pub use response::{Head, RETRY_AFTER_LIMIT, Response, Timings, Transferred, retry_after};

@@ -1,6 +1,6 @@
 //! Origins and their rate limits.
 
-use crate::{FetchError, Stage, mutant::Mutant};
+use crate::{FetchError, Stage};
 use holdfast_host::{Host, Moment, UnixTime};
 use holdfast_planted::planted;
 use std::{
@@ -127,7 +127,6 @@ pub(crate) enum Sharing {
 
 /// The state of one origin.
 pub(crate) struct OriginState {
-    mutant: Option<Mutant>,
     pace: Mutex<Pace>,
     /// One permit for each request that is in flight or next in line.
     slots: Arc<Semaphore>,
@@ -214,9 +213,8 @@ impl Drop for Waiting<'_> {
 }
 
 impl OriginState {
-    fn new(gap: Duration, max_concurrent: usize, mutant: Option<Mutant>) -> Self {
+    fn new(gap: Duration, max_concurrent: usize) -> Self {
         OriginState {
-            mutant,
             pace: Mutex::new(Pace {
                 gap,
                 has_own_gap: false,
@@ -280,7 +278,7 @@ impl OriginState {
             let wait = {
                 let mut pace = self.pace();
                 let now = host.now();
-                let wait = if planted!(self.mutant, GapByWallClock) {
+                let wait = if planted!("gap-by-wall-clock") {
                     pace.wait_by_wall_clock(host, gap)
                 } else {
                     pace.due(gap).since(now)
@@ -308,22 +306,15 @@ pub(crate) struct Origins {
     max_origins: usize,
     max_concurrent: usize,
     default_gap: Duration,
-    mutant: Option<Mutant>,
 }
 
 impl Origins {
-    pub fn new(
-        max_origins: usize,
-        max_concurrent: usize,
-        default_gap: Duration,
-        mutant: Option<Mutant>,
-    ) -> Self {
+    pub fn new(max_origins: usize, max_concurrent: usize, default_gap: Duration) -> Self {
         Origins {
             map: Mutex::default(),
             max_origins,
             max_concurrent,
             default_gap,
-            mutant,
         }
     }
 
@@ -341,11 +332,7 @@ impl Origins {
                 });
             }
         }
-        let state = Arc::new(OriginState::new(
-            self.default_gap,
-            self.max_concurrent,
-            self.mutant,
-        ));
+        let state = Arc::new(OriginState::new(self.default_gap, self.max_concurrent));
         map.insert(origin.clone(), state.clone());
         Ok(state)
     }
@@ -425,7 +412,7 @@ mod tests {
     #[test]
     fn only_idle_origins_are_evicted_and_those_with_custom_delays_last() {
         let second = Duration::from_secs(1);
-        let origins = Origins::new(3, 1, second, None);
+        let origins = Origins::new(3, 1, second);
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
         let in_use = origins
             .get(&origin("http://held.test"), at(0))

@@ -112,24 +112,47 @@ struct Shared {
 /// Connections to drop after the lock is released, because dropping a sender wakes its connection task.
 type Dropped = (Option<Idle>, Option<Shared>);
 
+/// The numbers of connections in a pool.
+pub(crate) struct ConnectionCounts {
+    pub idle: usize,
+    pub open: usize,
+}
+
+/// A connection without users. The one that has been idle the longest sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct IdleConnection {
+    since: Moment,
+    is_shared: bool,
+    origin: Origin,
+}
+
 impl State {
     fn idle_count(&self) -> usize {
         let shared = self.shared.values().filter(|shared| shared.users == 0);
         self.idle.values().map(Vec::len).sum::<usize>() + shared.count()
     }
 
-    /// Finds the longest-idle connection. Returns the time it became idle, whether it is shared, and its origin.
-    fn oldest(&self) -> Option<(Moment, bool, Origin)> {
-        let idle = self.idle.iter().filter_map(|(origin, connections)| {
-            Some((connections.first()?.since, false, origin.clone()))
+    fn longest_idle(&self) -> Option<IdleConnection> {
+        let exclusive = self.idle.iter().filter_map(|(origin, connections)| {
+            Some(IdleConnection {
+                since: connections.first()?.since,
+                is_shared: false,
+                origin: origin.clone(),
+            })
         });
         let shared = self.shared.iter().filter(|(_, shared)| shared.users == 0);
-        let shared = shared.map(|(origin, shared)| (shared.since, true, origin.clone()));
-        idle.chain(shared).min()
+        let shared = shared.map(|(origin, shared)| IdleConnection {
+            since: shared.since,
+            is_shared: true,
+            origin: origin.clone(),
+        });
+        exclusive.chain(shared).min()
     }
 
     fn take_oldest(&mut self) -> Option<Dropped> {
-        let (_, is_shared, origin) = self.oldest()?;
+        let IdleConnection {
+            is_shared, origin, ..
+        } = self.longest_idle()?;
         if is_shared {
             return Some((None, self.shared.remove(&origin)));
         }
@@ -250,9 +273,12 @@ impl Pool {
     }
 
     /// Returns the numbers of idle and open connections.
-    pub fn counts(&self) -> (usize, usize) {
+    pub fn counts(&self) -> ConnectionCounts {
         let open = self.config.limits.max_connections - self.permits.available_permits();
-        (self.state().idle_count(), open)
+        ConnectionCounts {
+            idle: self.state().idle_count(),
+            open,
+        }
     }
 
     /// Returns a pooled connection to `origin`, or a permit to open one. The client causes this wait itself, so only
@@ -669,7 +695,7 @@ async fn reap(host: Host, pool: Weak<Pool>, limit: Duration) {
         {
             let mut state = pool.state();
             loop {
-                let Some((since, ..)) = state.oldest() else {
+                let Some(IdleConnection { since, .. }) = state.longest_idle() else {
                     state.is_reaping = false;
                     drop(state);
                     return;

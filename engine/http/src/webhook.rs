@@ -3,10 +3,9 @@
 use crate::{BodyPolicy, Client, Request};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_host::BoxFuture;
+use holdfast_secrets::webhook::key;
 use http::Method;
 use ring::hmac;
-
-pub use holdfast_secrets::webhook::{key, secret};
 
 /// Builds the signed request for a JSON event, timestamped with the client's clock. Returns `None` if the URL or the
 /// secret is invalid.

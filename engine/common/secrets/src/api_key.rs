@@ -28,7 +28,6 @@ pub struct KeyId([u8; ID_LEN]);
 
 impl KeyId {
     /// Returns the id that stands for a token's subject: the start of the subject's SHA-256 hash.
-    #[doc(hidden)]
     pub fn of_subject(subject: &str) -> KeyId {
         let hash = HEXLOWER.encode(digest(&SHA256, subject.as_bytes()).as_ref());
         hash[..ID_LEN]

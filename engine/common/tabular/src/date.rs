@@ -56,7 +56,6 @@ pub enum DateOrder {
 /// A parsed date, interpreted in both day/month orders. At least one is valid, and both are equal if the order does not
 /// matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Day {
     /// The date if the day is first.
     pub day_first: Option<Date>,

@@ -6,7 +6,6 @@ use std::io;
 
 /// An error reading a table. The message suggests a fix.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// Reading the source failed. Invalid text or gzip data in a stream has the kind [`io::ErrorKind::InvalidData`].
     #[error(transparent)]

@@ -15,7 +15,6 @@ pub struct Separators {
 
 /// The first row of a text, split at one separator.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Split<'a> {
     /// The separator.
     pub separator: u8,
@@ -80,7 +79,6 @@ pub fn is_empty_line(line: &str) -> bool {
 
 /// A candidate header line.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Line<'a> {
     /// The 1-based line number.
     pub number: u64,
@@ -123,7 +121,6 @@ pub fn top_lines(text: &str, mut separators: Separators) -> impl Iterator<Item =
 
 /// The layout of a table with arbitrary column names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Layout {
     /// The separator that gives the most rows the same number of cells.
     pub separator: u8,

@@ -21,7 +21,6 @@ mod write;
 
 pub use date::{DateOrder, Day};
 pub use error::Error;
-pub use holdfast_text::{Ending, UTF_8, Window};
 pub use layout::{Layout, Line, Separators, Split, is_empty_line, top_lines};
 pub use number::{Mark, Numeral, currency_sign, is_code, is_gap, is_minus, is_missing, number};
 pub use options::Options;

@@ -7,7 +7,6 @@ use holdfast_text::{Encoding, encoding_for};
 /// Settings that override detection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[group(skip)]
-#[non_exhaustive]
 pub struct Options {
     /// The encoding of the text.
     #[arg(long, value_name = "LABEL", value_parser = encoding_for, help = help::ENCODING)]

@@ -11,7 +11,6 @@ const MAX_CELLS: usize = 1_000_000;
 
 /// A row of in-memory text.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Row<'a> {
     /// The 1-based line on which the row starts.
     pub line: u64,
@@ -235,7 +234,7 @@ mod tests {
             writer.end();
         }
 
-        let window = Window::open(&file[..], None).unwrap();
+        let window = Window::open(&file[..], holdfast_text::Charset::Detect).unwrap();
         let mut reader = Reader::new(window, Splitter::lenient(b','));
         for row in &rows {
             assert!(reader.advance().unwrap());
@@ -246,7 +245,7 @@ mod tests {
 
     #[test]
     fn an_endless_row_is_rejected() {
-        let window = Window::open(std::io::repeat(b'a'), None).unwrap();
+        let window = Window::open(std::io::repeat(b'a'), holdfast_text::Charset::Detect).unwrap();
         let result = Reader::new(window, Splitter::lenient(b',')).advance();
         assert_matches!(result, Err(Error::RowTooLong(1)));
     }

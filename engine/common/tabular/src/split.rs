@@ -8,7 +8,6 @@ use std::{borrow::Cow, ops::Range};
 
 /// A raw cell, without its outer quotes.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Cell<'a> {
     /// The untrimmed text.
     pub text: &'a str,
@@ -18,7 +17,6 @@ pub struct Cell<'a> {
 
 /// The quoting style of a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Form {
     /// Unquoted.
     Bare,
@@ -43,7 +41,6 @@ impl<'a> Cell<'a> {
 
 /// The extent of a row.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Extent {
     /// The length in bytes, including the line break.
     pub length: usize,
@@ -55,7 +52,6 @@ pub struct Extent {
 
 /// The reason why a complete row could not be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Stop {
     /// The row continues beyond the window.
     More,
@@ -176,10 +172,16 @@ impl Splitter {
             match bytes[close..] {
                 [] if ending == Ending::Open => return Err(Stop::More),
                 [] => return Err(Stop::OpenQuote),
-                [b'"', b'"', ..] => (close, form) = (close + 2, Form::Escaped),
+                [b'"', b'"', ..] => {
+                    close += 2;
+                    form = Form::Escaped;
+                }
                 [b'"', ..] => break,
                 [b'\r', b'\n', ..] => close += 1,
-                _ => (close, breaks) = (close + 1, breaks + 1),
+                _ => {
+                    close += 1;
+                    breaks += 1;
+                }
             }
         }
 
@@ -189,7 +191,8 @@ impl Splitter {
         };
         let mut range = start + 1..close;
         if !trim(&text[close + 1..end]).is_empty() {
-            (range, form) = (start..end, Form::Broken);
+            range = start..end;
+            form = Form::Broken;
         }
         Ok(Quoted {
             range,

@@ -26,7 +26,7 @@ pub fn read(mut bytes: Vec<u8>, options: &Options) -> Result<String, Error> {
         unpack(&packed[..], options)?.read_to_end(&mut bytes)?;
     }
     reject_other_formats(&bytes)?;
-    Ok(holdfast_text::decode_as(bytes, options.encoding)?)
+    Ok(holdfast_text::decode_owned(bytes, options.encoding.into())?)
 }
 
 /// Decodes a stream that is already unpacked.
@@ -36,7 +36,7 @@ pub fn decode<'a>(
 ) -> Result<Window<'a>, Error> {
     let (magic, source) = peek(source)?;
     reject_other_formats(&magic)?;
-    Ok(Window::open(source, encoding)?)
+    Ok(Window::open(source, encoding.into())?)
 }
 
 /// Returns the magic bytes of a stream, and a reader for the whole stream.

@@ -8,7 +8,6 @@ const FORMULA_STARTS: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝',
 
 /// The policy for quoting cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Quoting {
     /// For programs: quotes only cells that would otherwise be split or trimmed.
     Minimal,

@@ -1,6 +1,6 @@
 //! A sliding window over the decoded text of a stream.
 
-use crate::{DecodeError, Encoding, encoding::Decoder};
+use crate::{Charset, DecodeError, Encoding, encoding::Decoder};
 use std::io::{self, BufRead, Read};
 
 /// The size of each read. It is fixed so that the result does not depend on how the source chunks its bytes.
@@ -8,7 +8,6 @@ const BLOCK: usize = 256 << 10;
 
 /// Whether more text may follow a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Ending {
     /// The source may have more data.
     Open,
@@ -43,15 +42,15 @@ fn read_block(source: &mut dyn Read, raw: &mut Vec<u8>) -> io::Result<Ending> {
 }
 
 impl<'a> Window<'a> {
-    /// Reads the first block, with the requested encoding or else the detected one.
-    pub fn open(
-        mut source: impl Read + 'a,
-        requested: Option<&'static Encoding>,
-    ) -> io::Result<Window<'a>> {
+    /// Reads the first block.
+    pub fn open(mut source: impl Read + 'a, charset: Charset) -> io::Result<Window<'a>> {
         let mut raw = Vec::new();
         let ending = read_block(&mut source, &mut raw)?;
+        let (decoder, mark) = Decoder::new(&raw, charset).map_err(invalid)?;
+        raw.drain(..mark);
+
         let mut window = Window {
-            decoder: Decoder::new(&mut raw, requested).map_err(invalid)?,
+            decoder,
             source: Box::new(source),
             raw,
             text: String::new(),
@@ -73,9 +72,9 @@ impl<'a> Window<'a> {
         self.ending
     }
 
-    /// Returns whether any bytes so far were invalid UTF-8 and decoded as Windows-1252.
-    pub fn has_windows_1252(&self) -> bool {
-        self.decoder.has_windows_1252
+    /// Returns the legacy encoding that has been detected in the text so far, if any.
+    pub fn guessed_encoding(&self) -> Option<&'static Encoding> {
+        self.decoder.guessed
     }
 
     /// Reads blocks until the window has at least `length` bytes, or reaches the end.
@@ -94,8 +93,13 @@ impl<'a> Window<'a> {
     }
 
     fn decode(&mut self) -> io::Result<()> {
+        if self.ending == Ending::Open && self.decoder.needs_more(&self.raw) {
+            self.ending = read_block(&mut self.source, &mut self.raw)?;
+        }
+
         let is_last = self.ending == Ending::Final;
-        let decoded = self.decoder.decode(&mut self.raw, is_last, &mut self.text);
+        let decoded = self.decoder.decode(&self.raw, is_last, &mut self.text);
+        self.raw.clear();
         decoded.map_err(invalid)
     }
 }
@@ -136,16 +140,33 @@ mod tests {
             let mut text = "a".repeat(BLOCK - rng.random_range(0..9));
             text.extend((0..20).map(|_| *letters.choose(&mut rng).unwrap()));
             let bytes = match round % 3 {
-                0 => text[BLOCK / 2..]
+                0 => format!("\u{FEFF}{}", &text[BLOCK / 2..])
                     .encode_utf16()
                     .flat_map(u16::to_le_bytes)
                     .collect(),
                 _ => text.clone().into_bytes(),
             };
 
-            let streamed = io::read_to_string(Window::open(&bytes[..], None).unwrap()).unwrap();
-            assert!(streamed == crate::decode(&bytes), "round {round}");
+            let window = Window::open(&bytes[..], Charset::Detect).unwrap();
+            let streamed = io::read_to_string(window).unwrap();
+            assert!(
+                streamed == crate::decode(&bytes, Charset::Detect).unwrap(),
+                "round {round}"
+            );
             assert!(text.ends_with(&streamed), "round {round}");
         }
+    }
+
+    #[test]
+    fn a_legacy_encoding_is_detected_at_the_end_of_a_later_block() {
+        let text = format!(
+            "{}Это страница на русском языке",
+            "\n".repeat(2 * BLOCK - 1)
+        );
+        let bytes = encoding_rs::WINDOWS_1251.encode(&text).0;
+
+        let mut window = Window::open(&bytes[..], Charset::Detect).unwrap();
+        assert!(io::read_to_string(&mut window).unwrap() == text);
+        assert_eq!(window.guessed_encoding(), Some(encoding_rs::WINDOWS_1251));
     }
 }

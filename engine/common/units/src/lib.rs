@@ -1,7 +1,6 @@
 //! Parses and formats durations, sizes and RFC 3339 timestamps. This crate never reads a clock.
 
 mod quantity;
-#[doc(hidden)]
 pub mod time;
 mod timestamp;
 

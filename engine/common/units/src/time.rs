@@ -83,7 +83,6 @@ pub fn format(nanos: u64) -> String {
 }
 
 /// Formats a time with second precision.
-#[doc(hidden)]
 pub fn format_seconds(nanos: u64) -> String {
     format!("{:.0}", timestamp(nanos))
 }
@@ -190,10 +189,12 @@ mod tests {
             };
             day += 1;
             if day > length {
-                (day, month) = (1, month + 1);
+                day = 1;
+                month += 1;
             }
             if month > 12 {
-                (month, year) = (1, year + 1);
+                month = 1;
+                year += 1;
             }
         }
     }

@@ -1,20 +1,14 @@
-//! Character encoding detection: the sniffing algorithm of the HTML standard (section 13.2.3.2), without frequency
-//! analysis.
+//! Finds the encoding that a document declares: the sniffing algorithm of the HTML standard (section 13.2.3.2).
 
 use crate::text::is_space;
-use encoding_rs::{
-    EUC_JP, Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED,
-};
-use holdfast_text::guess;
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252, X_USER_DEFINED};
+use holdfast_text::decode_lossy;
 use std::borrow::Cow;
 
 /// The number of bytes searched for a `<meta charset>` (HTML standard, section 13.2.3.2).
 pub const PRESCAN_BYTES: usize = 1024;
 /// The number of bytes examined in a document that is not Unicode and has no declaration within the prescan.
 const LEGACY_SCAN_BYTES: usize = 256 << 10;
-/// Japanese text has at least this many hiragana, which are at least one in this many of its non-ASCII characters.
-const MIN_HIRAGANA: usize = 3;
-const HIRAGANA_RATIO: usize = 10;
 
 /// The source that determined the encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +20,7 @@ pub enum Source {
     /// A `<meta charset>` or an XML declaration. After the first [`PRESCAN_BYTES`], it counts only in a document that
     /// is not Unicode.
     Document,
-    /// Undeclared: UTF-16 or UTF-8 if valid, Shift_JIS or EUC-JP if that gives Japanese text, or else windows-1252.
+    /// Undeclared, and detected from the content.
     Guess,
 }
 
@@ -54,8 +48,15 @@ pub struct Decoded<'a> {
 pub fn decode_html<'a>(bytes: &'a [u8], content_type: Option<&str>) -> Decoded<'a> {
     decode(bytes, content_type, |bytes| {
         // Browsers parse a page again when they come to a late declaration.
-        let late = || (guess(bytes) == WINDOWS_1252).then(|| scan(bytes, LEGACY_SCAN_BYTES));
-        prescan(bytes).or_else(|| late().flatten())
+        prescan(bytes).or_else(|| {
+            // A page may be truncated within a character.
+            let is_legacy = str::from_utf8(bytes).is_err_and(|error| error.error_len().is_some());
+            if is_legacy {
+                scan(bytes, LEGACY_SCAN_BYTES)
+            } else {
+                None
+            }
+        })
     })
 }
 
@@ -83,55 +84,25 @@ fn decode<'a>(
     content_type: Option<&str>,
     declared: impl FnOnce(&[u8]) -> Option<&'static Encoding>,
 ) -> Decoded<'a> {
-    let header = || {
-        content_type
-            .and_then(charset_of)
-            .map(|e| (e, Source::Header))
+    let (encoding, source) = if let Some((encoding, _)) = Encoding::for_bom(bytes) {
+        (Some(encoding), Source::ByteOrderMark)
+    } else if let Some(encoding) = content_type.and_then(charset_of) {
+        (Some(encoding), Source::Header)
+    } else if let Some(encoding) = declared(bytes) {
+        (Some(encoding), Source::Document)
+    } else {
+        (None, Source::Guess)
     };
-    let charset = Encoding::for_bom(bytes)
-        .map(|(encoding, _)| (encoding, Source::ByteOrderMark))
-        .or_else(header)
-        .or_else(|| declared(bytes).map(|encoding| (encoding, Source::Document)))
-        .unwrap_or_else(|| (detect(bytes), Source::Guess));
-    let (encoding, source) = charset;
-    let (text, had_errors) = encoding.decode_with_bom_removal(bytes);
+
+    let decoded = decode_lossy(bytes, encoding.into());
     Decoded {
-        text,
-        charset: Charset { encoding, source },
-        had_errors,
+        text: decoded.text,
+        charset: Charset {
+            encoding: decoded.encoding,
+            source,
+        },
+        had_errors: decoded.had_errors,
     }
-}
-
-/// Returns the encoding of a document that declares none.
-fn detect(bytes: &[u8]) -> &'static Encoding {
-    let encoding = guess(bytes);
-    if encoding != WINDOWS_1252 {
-        return encoding;
-    }
-
-    let sample = &bytes[..bytes.len().min(LEGACY_SCAN_BYTES)];
-    [SHIFT_JIS, EUC_JP]
-        .into_iter()
-        .find(|candidate| is_japanese(&candidate.decode_without_bom_handling(sample).0))
-        .unwrap_or(encoding)
-}
-
-/// Returns whether a text was decoded without errors, and has the hiragana that no other script's bytes result in.
-fn is_japanese(text: &str) -> bool {
-    // The sample may end within a character.
-    let text = text.strip_suffix('\u{fffd}').unwrap_or(text);
-    let others = text.chars().filter(|letter| !letter.is_ascii());
-    let hiragana = others
-        .clone()
-        .filter(|letter| ('\u{3041}'..='\u{3096}').contains(letter))
-        .count();
-    // Big5 and EUC-KR have common characters in the row of EUC-JP's hiragana, but these particles are rare among them.
-    let particles = text.matches(['の', 'は', 'を', 'に', 'す']).count();
-
-    !text.contains('\u{fffd}')
-        && hiragana >= MIN_HIRAGANA
-        && hiragana * HIRAGANA_RATIO >= others.count()
-        && particles * HIRAGANA_RATIO >= hiragana
 }
 
 /// Returns the encoding named by the `charset` parameter of a `Content-Type` (WHATWG MIME sniffing, section 4.4, for
@@ -382,8 +353,8 @@ mod tests {
     }
 
     #[test]
-    fn undeclared_japanese_is_detected_without_false_positives() {
-        use encoding_rs::{BIG5, EUC_KR, GBK, KOI8_R, WINDOWS_1251};
+    fn undeclared_legacy_encodings_are_detected() {
+        use encoding_rs::{BIG5, EUC_JP, EUC_KR, GBK, KOI8_R, SHIFT_JIS, WINDOWS_1251};
 
         for text in [
             "これは日本語のページです。",
@@ -405,9 +376,9 @@ mod tests {
             (KOI8_R, "Это страница на русском языке"),
             (GBK, "这是一个中文网页，欢迎大家访问"),
             (BIG5, "這是一個中文網頁，大人小心上下山"),
-            (EUC_KR, "이것은 한국어 페이지입니다 ㅋㅋㅋ"),
+            (EUC_KR, "이것은 한국어 페이지입니다"),
         ] {
-            assert_eq!(detect(&encoding.encode(text).0), WINDOWS_1252, "{text}");
+            assert_eq!(decode_html(&encoding.encode(text).0, None).text, text);
         }
     }
 

@@ -1,22 +1,18 @@
-//! Extracts URLs from a style sheet, using a subset of the tokenizer of CSS Syntax Level 3, section 4.
+//! Extracts URLs from a style sheet, using the tokenizer of `cssparser`.
 //!
 //! Finds `url()`, quoted or not, `src()`, and the strings in `@import` and `image-set()`. Skips `@namespace` names and
 //! same-document references (`url(#gradient)`), which are not links.
 
-use crate::{
-    Limits, Link, LinkKind, Problem,
-    limits::Problems,
-    link::Draft,
-    text::{Cursor, is_space},
-};
+use crate::{Limits, Link, LinkKind, Problem, limits::Problems, link::Draft, text::Cursor};
+use cssparser::{Parser, Token};
 use std::borrow::Cow;
 use url::Url;
 
 /// A URL in a style sheet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CssUrl<'a> {
+pub struct CssUrl {
     /// The reference, with escapes decoded.
-    pub url: Cow<'a, str>,
+    pub url: String,
     /// Whether it is another style sheet, from `@import`.
     pub is_import: bool,
     /// The byte offset of its token.
@@ -91,7 +87,7 @@ pub fn parse(css: &str, document: &Url, limits: &Limits) -> StyleSheet {
 }
 
 pub(crate) fn draft(
-    found: &CssUrl<'_>,
+    found: &CssUrl,
     element: Cow<'static, str>,
     attribute: &'static str,
     limits: &Limits,
@@ -104,67 +100,17 @@ pub(crate) fn draft(
     Draft::new(kind, &found.url, element, attribute, limits)
 }
 
-impl<'a> Iterator for Urls<'a> {
-    type Item = CssUrl<'a>;
+impl Iterator for Urls<'_> {
+    type Item = CssUrl;
 
-    fn next(&mut self) -> Option<CssUrl<'a>> {
+    fn next(&mut self) -> Option<CssUrl> {
         loop {
             let offset = self.at;
-            let byte = *self.css.as_bytes().get(offset)?;
-            let url = match byte {
-                b'/' if self.rest().starts_with("/*") => {
-                    let end = self.css[offset + 2..].find("*/");
-                    self.at = end.map_or(self.css.len(), |end| offset + 2 + end + 2);
-                    continue;
-                }
-                b'"' | b'\'' => {
-                    let string = self.string();
-                    let is_url = self.rule == Rule::Import || self.image_set == Some(self.depth);
-                    string.filter(|_| is_url)
-                }
-                b'#' | b'0'..=b'9' => {
-                    // A hash, or a number with a unit: the name that follows is not a function name.
-                    self.at += 1;
-                    while matches!(self.peek(), Some(b'0'..=b'9' | b'.')) {
-                        self.at += 1;
-                    }
-                    self.name();
-                    None
-                }
-                b'@' => {
-                    self.at += 1;
-                    let name = self.name();
-                    self.rule = match &*name {
-                        _ if name.eq_ignore_ascii_case("import") => Rule::Import,
-                        _ if name.eq_ignore_ascii_case("namespace") => Rule::Namespace,
-                        _ => Rule::Other,
-                    };
-                    None
-                }
-                b'(' => {
-                    self.at += 1;
-                    self.depth += 1;
-                    None
-                }
-                b')' => {
-                    self.at += 1;
-                    self.close();
-                    None
-                }
-                b';' | b'{' | b'}' => {
-                    self.at += 1;
-                    self.rule = Rule::Other;
-                    self.image_set = None;
-                    self.depth = 0;
-                    None
-                }
-                b'\\' | b'-' | b'_' | b'a'..=b'z' | b'A'..=b'Z' | 0x80.. => self.name_or_function(),
-                _ => {
-                    self.at += 1;
-                    None
-                }
+            let token = self.token()?;
+            let Some(url) = self.handle(token) else {
+                continue;
             };
-            let Some(url) = url else { continue };
+
             let rule = self.rule;
             if rule == Rule::Import {
                 self.rule = Rule::Other;
@@ -182,219 +128,76 @@ impl<'a> Iterator for Urls<'a> {
 }
 
 impl<'a> Urls<'a> {
-    fn rest(&self) -> &'a str {
-        &self.css[self.at..]
+    /// Consumes a token.
+    fn token(&mut self) -> Option<Token<'a>> {
+        // A parser would skip or recurse into the block that its last token opened. A new one reads on, so nesting needs
+        // no limit, and an unbalanced bracket hides no URL.
+        let mut parser = Parser::new(&self.css[self.at..]);
+        let token = parser
+            .next_including_whitespace_and_comments()
+            .ok()?
+            .clone();
+        self.at += parser.position().byte_index();
+        Some(token)
     }
 
-    fn peek(&self) -> Option<u8> {
-        self.css.as_bytes().get(self.at).copied()
-    }
-
-    fn close(&mut self) {
-        if self.image_set == Some(self.depth) {
-            self.image_set = None;
-        }
-        self.depth = self.depth.saturating_sub(1);
-    }
-
-    /// Consumes a name. If it starts `url(` or `src(`, returns the URL that follows.
-    fn name_or_function(&mut self) -> Option<Cow<'a, str>> {
-        let start = self.at;
-        let name = self.name();
-        if self.at == start {
-            // A backslash before the end of a line.
-            self.at += 1;
-            return None;
-        }
-        if self.peek() != Some(b'(') {
-            return None;
-        }
-        self.at += 1;
-        self.depth += 1;
-        let is = |function: &str| name.eq_ignore_ascii_case(function);
-        if is("url") || is("src") {
-            self.skip_space();
-            match self.peek() {
-                Some(b'"' | b'\'') => self.string(),
-                _ if is("url") => {
-                    let url = self.unquoted();
-                    self.depth = self.depth.saturating_sub(1);
-                    url
+    /// Tracks the context, and returns the URL that starts with this token, if any.
+    fn handle(&mut self, token: Token<'a>) -> Option<String> {
+        match token {
+            Token::UnquotedUrl(url) => return Some(url.to_string()),
+            Token::QuotedString(url) => {
+                if self.rule == Rule::Import || self.image_set == Some(self.depth) {
+                    return Some(url.to_string());
                 }
-                _ => None,
             }
-        } else {
-            if is("image-set") || is("-webkit-image-set") {
-                self.image_set = Some(self.depth);
-            }
-            None
-        }
-    }
-
-    fn skip_space(&mut self) {
-        while self.peek().is_some_and(is_space) {
-            self.at += 1;
-        }
-    }
-
-    /// Consumes a name (section 4.3.11).
-    fn name(&mut self) -> Cow<'a, str> {
-        let start = self.at;
-        let bytes = self.css.as_bytes();
-        while bytes.get(self.at).copied().is_some_and(is_name) {
-            self.at += 1;
-        }
-        if !self.starts_escape() {
-            return Cow::Borrowed(&self.css[start..self.at]);
-        }
-        let mut name = self.css[start..self.at].to_owned();
-        while let Some(byte) = self.peek() {
-            if self.starts_escape() {
-                self.at += 1;
-                name.push(self.escape());
-            } else if is_name(byte) {
-                let end = self.css[self.at..].bytes().position(|byte| !is_name(byte));
-                let end = end.map_or(self.css.len(), |end| self.at + end);
-                name.push_str(&self.css[self.at..end]);
-                self.at = end;
-            } else {
-                break;
-            }
-        }
-        Cow::Owned(name)
-    }
-
-    /// Returns whether a valid escape starts here (section 4.3.8).
-    fn starts_escape(&self) -> bool {
-        match self.css.as_bytes()[self.at..] {
-            [b'\\', next, ..] => !matches!(next, b'\n' | b'\r' | b'\x0c'),
-            [b'\\'] => true,
-            _ => false,
-        }
-    }
-
-    /// Consumes an escape after its backslash (section 4.3.7).
-    fn escape(&mut self) -> char {
-        let digits = self
-            .rest()
-            .bytes()
-            .take(6)
-            .take_while(u8::is_ascii_hexdigit)
-            .count();
-        if digits == 0 {
-            let Some(c) = self.rest().chars().next() else {
-                return char::REPLACEMENT_CHARACTER;
-            };
-            self.at += c.len_utf8();
-            return c;
-        }
-        let code = u32::from_str_radix(&self.rest()[..digits], 16);
-        self.at += digits;
-        if self.rest().starts_with("\r\n") {
-            self.at += 2;
-        } else if self.peek().is_some_and(is_space) {
-            self.at += 1;
-        }
-        let c = code.ok().filter(|code| *code != 0).and_then(char::from_u32);
-        c.unwrap_or(char::REPLACEMENT_CHARACTER)
-    }
-
-    /// Consumes a string (section 4.3.5). Returns `None` if a newline terminates it.
-    fn string(&mut self) -> Option<Cow<'a, str>> {
-        let quote = self.peek()?;
-        self.at += 1;
-        let mut start = self.at;
-        let mut decoded = None::<String>;
-        loop {
-            match self.peek() {
-                // The end of input closes an open string.
-                None => break,
-                Some(byte) if byte == quote => break,
-                Some(b'\n' | b'\r' | b'\x0c') => return None,
-                Some(b'\\') => {
-                    let decoded = decoded.get_or_insert_default();
-                    decoded.push_str(&self.css[start..self.at]);
-                    self.at += 1;
-                    if self.rest().starts_with("\r\n") {
-                        self.at += 2;
-                    } else if matches!(self.peek(), Some(b'\n' | b'\r' | b'\x0c')) {
-                        self.at += 1;
-                    } else if self.peek().is_some() {
-                        decoded.push(self.escape());
-                    }
-                    start = self.at;
+            Token::Function(name) => {
+                self.depth += 1;
+                let is = |function: &str| name.eq_ignore_ascii_case(function);
+                if is("url") || is("src") {
+                    return self.string_argument();
                 }
-                Some(_) => self.at += 1,
-            }
-        }
-        let last = &self.css[start..self.at];
-        self.at = (self.at + 1).min(self.css.len());
-        Some(match decoded {
-            None => Cow::Borrowed(last),
-            Some(mut decoded) => {
-                decoded.push_str(last);
-                Cow::Owned(decoded)
-            }
-        })
-    }
-
-    /// Consumes an unquoted URL, including the closing parenthesis (section 4.3.6). Returns `None` for a bad URL.
-    fn unquoted(&mut self) -> Option<Cow<'a, str>> {
-        let mut start = self.at;
-        let mut decoded = None::<String>;
-        loop {
-            match self.peek() {
-                None | Some(b')') => break,
-                Some(byte) if is_space(byte) => break,
-                Some(b'"' | b'\'' | b'(' | 0..=8 | 0x0b | 0x0e..=0x1f | 0x7f) => {
-                    return self.skip_bad_url();
+                if is("image-set") || is("-webkit-image-set") {
+                    self.image_set = Some(self.depth);
                 }
-                Some(b'\\') if self.starts_escape() => {
-                    let decoded = decoded.get_or_insert_default();
-                    decoded.push_str(&self.css[start..self.at]);
-                    self.at += 1;
-                    decoded.push(self.escape());
-                    start = self.at;
+            }
+            Token::AtKeyword(name) => {
+                self.rule = if name.eq_ignore_ascii_case("import") {
+                    Rule::Import
+                } else if name.eq_ignore_ascii_case("namespace") {
+                    Rule::Namespace
+                } else {
+                    Rule::Other
+                };
+            }
+            Token::ParenthesisBlock => self.depth += 1,
+            Token::CloseParenthesis => {
+                if self.image_set == Some(self.depth) {
+                    self.image_set = None;
                 }
-                Some(b'\\') => return self.skip_bad_url(),
-                Some(_) => self.at += 1,
+                self.depth = self.depth.saturating_sub(1);
             }
-        }
-        let last = &self.css[start..self.at];
-        self.skip_space();
-        match self.peek() {
-            None => {}
-            Some(b')') => self.at += 1,
-            Some(_) => return self.skip_bad_url(),
-        }
-        Some(match decoded {
-            None => Cow::Borrowed(last),
-            Some(mut decoded) => {
-                decoded.push_str(last);
-                Cow::Owned(decoded)
+            Token::Semicolon | Token::CurlyBracketBlock | Token::CloseCurlyBracket => {
+                self.rule = Rule::Other;
+                self.image_set = None;
+                self.depth = 0;
             }
-        })
-    }
-
-    /// Consumes the remnants of a bad URL (section 4.3.14).
-    fn skip_bad_url(&mut self) -> Option<Cow<'a, str>> {
-        while let Some(byte) = self.peek() {
-            if self.starts_escape() {
-                self.at += 1;
-                self.escape();
-                continue;
-            }
-            self.at += 1;
-            if byte == b')' {
-                break;
-            }
+            _ => {}
         }
         None
     }
-}
 
-fn is_name(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | 0x80..)
+    /// Consumes the first argument of a function, if it is a string.
+    fn string_argument(&mut self) -> Option<String> {
+        let rest = self.css[self.at..].trim_ascii_start();
+        if !rest.starts_with(['"', '\'']) {
+            return None;
+        }
+        self.at = self.css.len() - rest.len();
+        match self.token()? {
+            Token::QuotedString(url) => Some(url.to_string()),
+            _ => None,
+        }
+    }
 }
 
 /// Returns whether a style attribute can contain a URL. This is a fast check, and most cannot.

@@ -1,7 +1,8 @@
 //! Decodes the bytes of a file into text with `\n` line endings.
 
 use crate::{Error, ErrorKind, excerpt};
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use holdfast_text::{Charset, decode_lossy};
 use std::borrow::Cow;
 
 /// Decodes a file according to its byte order mark or XML declaration. UTF-8 with Unix line endings is not copied.
@@ -10,48 +11,42 @@ use std::borrow::Cow;
 /// The encoding is unknown, the bytes are not valid in it, or the text does not start with a tag.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
     let at_start = |kind| Error::after("", kind);
-    let (encoding, mark) = match unicode_encoding(bytes) {
-        Some(found) => found,
-        None => (declared_encoding(bytes).map_err(at_start)?, 0),
+    let encoding = match unicode_encoding(bytes) {
+        Some(encoding) => encoding,
+        None => declared_encoding(bytes).map_err(at_start)?,
     };
 
-    let bytes = &bytes[mark..];
-    let text = if encoding == UTF_8 {
-        str::from_utf8(bytes).ok().map(Cow::Borrowed)
-    } else {
-        encoding.decode_without_bom_handling_and_without_replacement(bytes)
-    };
-    let Some(text) = text else {
-        let (lossy, _) = encoding.decode_without_bom_handling(bytes);
-        expect_markup(&lossy).map_err(at_start)?;
-        let offset = lossy.find(char::REPLACEMENT_CHARACTER).unwrap_or(0);
-        let kind = ErrorKind::WrongEncoding(encoding.name());
-        return Err(Error::after(&lossy[..offset], kind));
-    };
-
+    let decoded = decode_lossy(bytes, Charset::Exact(encoding));
+    let text = decoded.text;
     expect_markup(&text).map_err(at_start)?;
+    if decoded.had_errors {
+        let offset = text.find(char::REPLACEMENT_CHARACTER).unwrap_or(0);
+        let kind = ErrorKind::WrongEncoding(encoding.name());
+        return Err(Error::after(&text[..offset], kind));
+    }
     Ok(normalize_line_ends(text))
 }
 
-/// Decodes a file whose declaration may be wrong. Valid UTF-8 is read as such, and the fallback is windows-1252.
+/// Decodes a file whose declaration may be wrong. Valid UTF-8 is read as such. Otherwise a declared legacy encoding
+/// applies, or else the detected one.
 pub fn decode_lenient(bytes: &[u8]) -> Cow<'_, str> {
-    let encoding = match unicode_encoding(bytes) {
-        Some((encoding, _)) => encoding,
-        None if str::from_utf8(bytes).is_ok() => UTF_8,
-        None => declared_encoding(bytes)
-            .ok()
-            .filter(|encoding| encoding.is_single_byte())
-            .unwrap_or(WINDOWS_1252),
+    let charset = if let Some(encoding) = unicode_encoding(bytes) {
+        Charset::Exact(encoding)
+    } else if str::from_utf8(bytes).is_ok() {
+        Charset::Utf8
+    } else {
+        let declared = declared_encoding(bytes).ok();
+        declared.filter(|encoding| *encoding != UTF_8).into()
     };
-    normalize_line_ends(encoding.decode(bytes).0)
+    normalize_line_ends(decode_lossy(bytes, charset).text)
 }
 
-/// Returns the encoding that the first bytes identify (XML 1.0, appendix F), and the length of the byte order mark.
-fn unicode_encoding(bytes: &[u8]) -> Option<(&'static Encoding, usize)> {
+/// Returns the encoding that the first bytes identify (XML 1.0, appendix F).
+fn unicode_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
     match bytes {
-        [1..=0x7f, 0, ..] => Some((UTF_16LE, 0)),
-        [0, 1..=0x7f, ..] => Some((UTF_16BE, 0)),
-        _ => Encoding::for_bom(bytes),
+        [1..=0x7f, 0, ..] => Some(UTF_16LE),
+        [0, 1..=0x7f, ..] => Some(UTF_16BE),
+        _ => Encoding::for_bom(bytes).map(|(encoding, _)| encoding),
     }
 }
 

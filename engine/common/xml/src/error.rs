@@ -3,7 +3,6 @@
 /// The error for input that cannot be decoded or parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}, column {column}: {kind}")]
-#[non_exhaustive]
 pub struct Error {
     /// The line, counted from 1.
     pub line: u32,
@@ -28,7 +27,6 @@ impl Error {
 
 /// The cause of an [`Error`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ErrorKind {
     #[error("the file is empty")]

@@ -19,7 +19,6 @@ const MAX_BYTES: usize = 1 << 31;
 
 /// The checks and limits of a [`Parser`].
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Options {
     /// Tolerates multiple root elements, undeclared prefixes, illegal characters, and malformed comments and
     /// declarations. A malformed attribute is dropped, along with those after it. Names and references must still be

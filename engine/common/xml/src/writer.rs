@@ -5,7 +5,6 @@ use std::fmt::Display;
 
 /// The layout and escaping rules of a format.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Style {
     /// Puts each element on its own line, with two spaces for each level.
     pub indent: bool,

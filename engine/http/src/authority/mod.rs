@@ -183,7 +183,8 @@ impl Frames {
             self.output.put_slice(&[kind, flags | end]);
             self.output.put_slice(&block.stream_id);
             self.output.put_slice(payload);
-            (kind, flags) = (CONTINUATION, end);
+            kind = CONTINUATION;
+            flags = end;
         }
         Some(())
     }

@@ -2,205 +2,114 @@
 //! servers send instead.
 
 use super::{CHUNK_BYTES, CodingError, Flow, Sink};
-use flate2::{Crc, Decompress, FlushDecompress, Status};
+use compression_codecs::{
+    DecodeV2, DeflateDecoder, GzipDecoder, ZlibDecoder,
+    core::util::{PartialBuffer, WriteBuffer},
+};
 use std::ops::ControlFlow;
 
-/// The number of bytes consumed, and whether the stream has ended.
-struct Inflated {
-    consumed: usize,
-    is_end: bool,
-    is_stopped: bool,
+/// The first bytes of a gzip member: the magic number and the compression method.
+const GZIP_PREFIX: [u8; 3] = [0x1f, 0x8b, 8];
+
+/// The reason why [`decode`] has returned.
+enum Progress {
+    NeedsInput,
+    /// The stream has ended. Any further input is not consumed.
+    Ended,
+    /// The sink accepts no more output.
+    Stopped,
 }
 
-fn inflate(
-    inflater: &mut Decompress,
+/// Consumes `input`, and passes the output to `sink` in chunks of at most [`CHUNK_BYTES`].
+fn decode(
+    decoder: &mut dyn DecodeV2,
     coding: &'static str,
-    input: &[u8],
+    input: &mut &[u8],
     sink: &mut Sink<'_>,
-) -> Result<Inflated, CodingError> {
-    let mut output = [0; CHUNK_BYTES];
-    let mut consumed = 0;
+) -> Result<Progress, CodingError> {
+    let mut buffer = [0; CHUNK_BYTES];
     loop {
-        let before_in = inflater.total_in();
-        let before_out = inflater.total_out();
-        let status = inflater
-            .decompress(&input[consumed..], &mut output, FlushDecompress::None)
-            .map_err(|error| CodingError::invalid(coding, error))?;
-        let input_used = (inflater.total_in() - before_in) as usize;
-        let written = (inflater.total_out() - before_out) as usize;
-        consumed += input_used;
-        let is_stopped = written > 0 && sink(&output[..written])?.is_break();
-        let is_end = status == Status::StreamEnd;
-        // The inflater may emit buffered output without consuming input, and a full buffer may mean that more output is
-        // pending.
-        let is_starved = consumed == input.len() && written < output.len();
-        if input_used == 0 && written == 0 && !is_end && !is_starved {
-            return Err(CodingError::invalid(coding, "the stream is corrupt"));
+        let mut source = PartialBuffer::new(*input);
+        let mut output = WriteBuffer::new_initialized(&mut buffer);
+        let result = decoder.decode(&mut source, &mut output);
+        let consumed = source.written().len();
+        *input = &input[consumed..];
+
+        // The output before an error is valid.
+        let written = output.written();
+        if !written.is_empty() && sink(written)?.is_break() {
+            return Ok(Progress::Stopped);
         }
-        if is_stopped || is_end || is_starved {
-            return Ok(Inflated {
-                consumed,
-                is_end,
-                is_stopped,
-            });
+        if result.map_err(|error| CodingError::invalid(coding, error))? {
+            return Ok(Progress::Ended);
+        }
+        // A full buffer may mean that more output is pending.
+        if input.is_empty() && written.len() < CHUNK_BYTES {
+            return Ok(Progress::NeedsInput);
+        }
+        if consumed == 0 && written.is_empty() {
+            return Err(CodingError::invalid(coding, "the stream is corrupt"));
         }
     }
 }
 
-/// Maximum size of a gzip member's header, which includes the file name and comment.
-const MAX_HEADER_BYTES: usize = 64 * 1024;
-
-const FLAG_HEADER_CRC: u8 = 2;
-const FLAG_EXTRA: u8 = 4;
-const FLAG_NAME: u8 = 8;
-const FLAG_COMMENT: u8 = 16;
-const FLAGS_RESERVED: u8 = 0xe0;
-
-/// A decoder for one or more concatenated gzip members.
+/// A decoder for one or more concatenated gzip members. Data after the last one is ignored as padding, as in browsers.
 pub struct Gzip {
-    part: Part,
-    members: usize,
-}
-
-enum Part {
-    /// The header bytes received so far.
-    Header(Vec<u8>),
-    Data(Box<Decompress>, Crc),
-    /// The bytes of the eight-byte trailer received so far.
-    Trailer(Vec<u8>, Crc),
-    /// Trailing data after a member. It is ignored as padding, as in browsers.
-    Padding,
+    /// The decoder of the current member.
+    decoder: Box<GzipDecoder>,
+    /// The number of bytes of the current member that match [`GZIP_PREFIX`].
+    matched: usize,
+    has_member: bool,
+    is_padding: bool,
 }
 
 impl Gzip {
     pub fn new() -> Self {
         Gzip {
-            part: Part::Header(Vec::new()),
-            members: 0,
+            decoder: Box::default(),
+            matched: 0,
+            has_member: false,
+            is_padding: false,
         }
     }
 
     pub fn is_complete(&self) -> bool {
-        match &self.part {
-            // Trailing data shorter than the gzip magic number is also padding.
-            Part::Header(bytes) => self.members > 0 && bytes.len() < 2,
-            Part::Data(..) | Part::Trailer(..) => false,
-            Part::Padding => true,
-        }
+        // Trailing data shorter than the magic number is also padding.
+        self.is_padding || (self.has_member && self.matched < 2)
     }
 
     pub fn push(&mut self, mut input: &[u8], sink: &mut Sink<'_>) -> Flow {
-        while !input.is_empty() {
-            match &mut self.part {
-                Part::Header(bytes) => {
-                    bytes.push(input[0]);
-                    input = &input[1..];
-                    match header_end(bytes) {
-                        Header::Complete => {
-                            let data = Box::new(Decompress::new(false));
-                            self.part = Part::Data(data, Crc::new());
-                        }
-                        Header::Incomplete if bytes.len() < MAX_HEADER_BYTES => {}
-                        Header::Incomplete | Header::Invalid if self.members > 0 => {
-                            self.part = Part::Padding;
-                        }
-                        Header::Incomplete | Header::Invalid => {
-                            return Err(CodingError::invalid("gzip", "missing gzip header"));
-                        }
-                    }
+        while !input.is_empty() && !self.is_padding {
+            let expected = &GZIP_PREFIX[self.matched..];
+            let length = expected.len().min(input.len());
+            if input[..length] != expected[..length] {
+                if !self.has_member {
+                    return Err(CodingError::invalid("gzip", "missing gzip header"));
                 }
-                Part::Data(inflater, crc) => {
-                    let inflated = inflate(inflater, "gzip", input, &mut |chunk| {
-                        crc.update(chunk);
-                        sink(chunk)
-                    })?;
-                    if inflated.is_stopped {
-                        return Ok(ControlFlow::Break(()));
-                    }
-                    input = &input[inflated.consumed..];
-                    if inflated.is_end {
-                        let crc = std::mem::take(crc);
-                        self.part = Part::Trailer(Vec::new(), crc);
-                    }
+                self.is_padding = true;
+                break;
+            }
+            self.matched += length;
+
+            match decode(&mut *self.decoder, "gzip", &mut input, sink)? {
+                Progress::NeedsInput => {}
+                Progress::Ended => {
+                    let reset = self.decoder.reinit();
+                    reset.map_err(|error| CodingError::invalid("gzip", error))?;
+                    self.matched = 0;
+                    self.has_member = true;
                 }
-                Part::Trailer(bytes, crc) => {
-                    let len = input.len().min(8 - bytes.len());
-                    bytes.extend_from_slice(&input[..len]);
-                    input = &input[len..];
-                    if bytes.len() == 8 {
-                        check_trailer(bytes, crc)?;
-                        self.members += 1;
-                        self.part = Part::Header(Vec::new());
-                    }
-                }
-                Part::Padding => return Ok(ControlFlow::Continue(())),
+                Progress::Stopped => return Ok(ControlFlow::Break(())),
             }
         }
         Ok(ControlFlow::Continue(()))
     }
 }
 
-fn check_trailer(bytes: &[u8], crc: &Crc) -> Result<(), CodingError> {
-    let word = |at: usize| {
-        let word: [u8; 4] = bytes[at..at + 4].try_into().expect("four bytes");
-        u32::from_le_bytes(word)
-    };
-    if word(0) != crc.sum() || word(4) != crc.amount() {
-        return Err(CodingError::invalid("gzip", "checksum mismatch"));
-    }
-    Ok(())
-}
-
-enum Header {
-    Complete,
-    Incomplete,
-    Invalid,
-}
-
-/// Checks whether `bytes` is a complete header (RFC 1952, section 2.3). Called after each received byte.
-fn header_end(bytes: &[u8]) -> Header {
-    let mark = [0x1f, 0x8b, 8];
-    let common = bytes.len().min(mark.len());
-    if bytes[..common] != mark[..common] {
-        return Header::Invalid;
-    }
-    if bytes.len() < 10 {
-        return Header::Incomplete;
-    }
-    let flags = bytes[3];
-    if flags & FLAGS_RESERVED != 0 {
-        return Header::Invalid;
-    }
-    let mut at = 10;
-    if flags & FLAG_EXTRA != 0 {
-        let Some(len) = bytes.get(at..at + 2) else {
-            return Header::Incomplete;
-        };
-        at += 2 + usize::from(u16::from_le_bytes([len[0], len[1]]));
-    }
-    for flag in [FLAG_NAME, FLAG_COMMENT] {
-        if flags & flag != 0 {
-            let rest = bytes.get(at..).unwrap_or_default();
-            match rest.iter().position(|&byte| byte == 0) {
-                Some(end) => at += end + 1,
-                None => return Header::Incomplete,
-            }
-        }
-    }
-    if flags & FLAG_HEADER_CRC != 0 {
-        at += 2;
-    }
-    if bytes.len() >= at {
-        Header::Complete
-    } else {
-        Header::Incomplete
-    }
-}
-
 /// A decoder for zlib, or for raw deflate if the first two bytes are not a zlib header.
 pub struct Deflate {
     first: Option<u8>,
-    inflater: Option<Box<Decompress>>,
+    decoder: Option<Box<dyn DecodeV2 + Send + Sync>>,
     is_complete: bool,
 }
 
@@ -208,7 +117,7 @@ impl Deflate {
     pub fn new() -> Self {
         Deflate {
             first: None,
-            inflater: None,
+            decoder: None,
             is_complete: false,
         }
     }
@@ -221,37 +130,29 @@ impl Deflate {
         if self.is_complete || input.is_empty() {
             return Ok(ControlFlow::Continue(()));
         }
-        if self.inflater.is_none() {
-            let Some(first) = self.first else {
-                self.first = Some(input[0]);
-                return self.push(&input[1..], sink);
-            };
-            // Compression method 8 and the two-byte header check (RFC 1950, section 2.2).
-            let is_zlib =
-                first & 0x0f == 8 && u16::from_be_bytes([first, input[0]]).is_multiple_of(31);
-            self.inflater = Some(Box::new(Decompress::new(is_zlib)));
-            if self.inflate(&[first], sink)?.is_break() {
-                return Ok(ControlFlow::Break(()));
+        if let Some(decoder) = &mut self.decoder {
+            match decode(&mut **decoder, "deflate", &mut input, sink)? {
+                Progress::NeedsInput => {}
+                Progress::Ended => self.is_complete = true,
+                Progress::Stopped => return Ok(ControlFlow::Break(())),
             }
+            return Ok(ControlFlow::Continue(()));
         }
-        while !input.is_empty() && !self.is_complete {
-            let (chunk, rest) = input.split_at(input.len().min(CHUNK_BYTES));
-            input = rest;
-            if self.inflate(chunk, sink)?.is_break() {
-                return Ok(ControlFlow::Break(()));
-            }
-        }
-        Ok(ControlFlow::Continue(()))
-    }
 
-    fn inflate(&mut self, input: &[u8], sink: &mut Sink<'_>) -> Flow {
-        let inflater = self.inflater.as_mut().expect("made before the first byte");
-        let inflated = inflate(inflater, "deflate", input, sink)?;
-        self.is_complete = inflated.is_end;
-        Ok(if inflated.is_stopped {
-            ControlFlow::Break(())
+        let Some(first) = self.first else {
+            self.first = Some(input[0]);
+            return self.push(&input[1..], sink);
+        };
+        // Compression method 8 and the two-byte header check (RFC 1950, section 2.2).
+        let is_zlib = first & 0x0f == 8 && u16::from_be_bytes([first, input[0]]).is_multiple_of(31);
+        if is_zlib {
+            self.decoder = Some(Box::new(ZlibDecoder::new()));
         } else {
-            ControlFlow::Continue(())
-        })
+            self.decoder = Some(Box::new(DeflateDecoder::new()));
+        }
+        if self.push(&[first], sink)?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+        self.push(input, sink)
     }
 }

@@ -147,7 +147,10 @@ fn zstd_frame_may_end_exactly_at_a_chunk_boundary() {
 fn gzip_header_with_all_optional_fields_is_parsed() {
     let plain = gzip(b"named");
     let mut body = vec![0x1f, 0x8b, 8, 2 | 4 | 8 | 16, 0, 0, 0, 0, 0, 3];
-    body.extend_from_slice(b"\x05\0extraname\0comment\0hc");
+    body.extend_from_slice(b"\x05\0extraname\0comment\0");
+    let mut crc = flate2::Crc::new();
+    crc.update(&body);
+    body.extend_from_slice(&crc.sum().to_le_bytes()[..2]);
     body.extend_from_slice(&plain[10..]);
     assert_eq!(decode("gzip", &body, 1, 100).expect("a header"), b"named");
     body[3] |= 0x20;

@@ -9,13 +9,10 @@ mod reason;
 mod self_signed;
 mod verifier;
 
-#[doc(hidden)]
 pub use der::{common_name, subject_public_key};
 pub use mutual::{MIN_SECRET_CHARS, Mutual};
-#[doc(hidden)]
 pub use policy::{CertificateFilter, Protocols, REVOCATION_LIST, crl_to_pem};
 pub use reason::TlsReason;
-#[doc(hidden)]
 pub use self_signed::self_signed;
 
 use holdfast_host::{Clock, Host};
@@ -171,7 +168,6 @@ pub fn server_verifying(
 ///
 /// # Errors
 /// Also returns a [`TlsError`] if `protocols` is invalid.
-#[doc(hidden)]
 pub fn server_restricted(
     host: &Host,
     [chain, key]: [&str; 2],

@@ -80,24 +80,10 @@ impl Mutual {
     }
 
     /// Creates a configuration that presents `chain` and accepts the certificates in `roots` and those signed by them.
-    /// If `name` is set, the peer's certificate must be valid for it. Both peers present a server certificate.
+    /// The peer's certificate must also pass `filter`. Both peers present a server certificate.
     ///
     /// # Errors
     /// Returns a [`TlsError`] if the PEM texts cannot be parsed or do not match.
-    pub fn from_certificates(
-        host: &Host,
-        texts: [&str; 3],
-        name: Option<&str>,
-    ) -> Result<Mutual, TlsError> {
-        let filter = CertificateFilter::new(name.map(str::to_owned).as_slice(), &[], None)?;
-        Mutual::from_filtered_certificates(host, texts, filter)
-    }
-
-    /// Like [`from_certificates`](Self::from_certificates), with any conditions on the peer's certificate.
-    ///
-    /// # Errors
-    /// Returns a [`TlsError`] if the PEM texts cannot be parsed or do not match.
-    #[doc(hidden)]
     pub fn from_filtered_certificates(
         host: &Host,
         [chain, key, roots]: [&str; 3],

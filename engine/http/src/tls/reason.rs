@@ -9,7 +9,6 @@ const CA_AS_SERVER_CERTIFICATE: &str = "it is a CA certificate, not a server cer
 
 /// The reason for a TLS failure.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum TlsReason {
     /// The certificate has expired.
     #[error("the certificate has expired")]

@@ -1,4 +1,5 @@
-use holdfast_api::units;
+use holdfast_api::ConfigError;
+use holdfast_units as units;
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -28,17 +29,20 @@ impl Default for CrawlSection {
 }
 
 impl CrawlSection {
-    /// Returns an error message if the section is invalid.
-    pub fn fault(&self) -> Option<String> {
-        let is_wrong = !(1..=10_000).contains(&self.in_flight);
-        is_wrong.then(|| "crawl.in_flight must be between 1 and 10,000".to_owned())
+    /// Checks the section's values.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        if !(1..=10_000).contains(&self.in_flight) {
+            return Err(ConfigError::new(
+                "crawl.in_flight must be between 1 and 10,000",
+            ));
+        }
+        Ok(())
     }
 }
 
 /// `[chromium]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ChromiumSection {
     /// The Chromium or Chrome program for crawl jobs with `render`. Set it on all members. Without it, such jobs are
     /// rejected.

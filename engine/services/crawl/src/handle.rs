@@ -5,30 +5,12 @@ use crate::{
     newest_jobs, sitemap::Published,
 };
 use holdfast_api::{Backend, Consistency, LateGroup, Parts, Problem, ProblemKind};
-use holdfast_tables::{Caller, Proposed, Reader, Service, SqlError, TablesHandle};
+use holdfast_tables::{Caller, Proposed, Reader, SqlError, TableService, TablesHandle};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::watch;
 
 /// The maximum number of jobs to read for alarms and metrics, and the timeout for that read.
 const RECENT: (usize, Duration) = (200, Duration::from_secs(1));
-
-/// A planted bug outside the crawler's tables.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ServiceMutant {
-    /// `GetURLs` does not pass on the lease's duration.
-    LeaseOmitted,
-    /// A sitemap includes the time at which it was built.
-    SitemapStamped,
-    /// The group has another name than the manifest declares, so a backup of it cannot be restored.
-    GroupNotDeclared,
-    /// The responses during an outage count like any others.
-    OutageIgnored,
-    /// The responses during an outage are archived.
-    OutageArchived,
-    /// While no job is running, results stay in memory.
-    RecorderPaused,
-}
 
 /// A handle to the frontier and the jobs, usable on any node. Clones share the same state.
 #[derive(Clone)]
@@ -39,7 +21,6 @@ pub struct CrawlHandle {
     pub(crate) index: Option<Arc<dyn Index>>,
     pub(crate) has_chromium: bool,
     pub(crate) published: Arc<Published>,
-    pub(crate) mutant: Option<ServiceMutant>,
 }
 
 impl CrawlHandle {
@@ -53,7 +34,6 @@ impl CrawlHandle {
             index: None,
             has_chromium: false,
             published: Arc::default(),
-            mutant: None,
         }
     }
 
@@ -111,13 +91,11 @@ impl CrawlHandle {
         command: Command,
         renders: Option<bool>,
     ) -> Result<Proposed<Done>, Problem> {
-        let upgraded = self.backend.tables.require(ExtendedCrawls::SINCE).await;
-        upgraded.map_err(|error| self.backend.not_applied(error))?;
         let command = ExtendedCommand::Run { command, renders };
         self.propose_to::<ExtendedCrawls>(caller, &command).await
     }
 
-    async fn propose_to<S: Service<Outcome = Done, Refusal = CrawlError>>(
+    async fn propose_to<S: TableService<Outcome = Done, Rejection = CrawlError>>(
         &self,
         caller: Option<Caller>,
         command: &S::Command,

@@ -1,17 +1,17 @@
 //! Starts the crawler and its Raft group.
 
 use crate::{
-    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, ServiceMutant, Worker,
-    WorkerSettings, api::SERVICE, with_frontier,
+    Chromium, ChromiumSection, CrawlHandle, CrawlSection, Crawls, Worker, WorkerSettings,
+    api::SERVICE, with_frontier,
 };
-use holdfast_api::launch::{
-    GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
+use holdfast_api::{
+    ConfigError,
+    launch::{GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step},
 };
 use holdfast_planted::planted;
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
-#[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     has_alarm: true,
@@ -21,7 +21,6 @@ pub const MANIFEST: Manifest = Manifest {
     ..Manifest::new(&SERVICE)
 };
 
-#[doc(hidden)]
 pub const GROUP: GroupSpec = GroupSpec {
     name: "crawl",
     title: "the crawler",
@@ -38,8 +37,8 @@ const UNDECLARED_GROUP: GroupSpec = GroupSpec {
 };
 
 impl Launcher for CrawlSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        CrawlSection::validate(self)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -65,10 +64,8 @@ impl Launcher for ChromiumSection {
 }
 
 fn start(section: &CrawlSection, context: &mut StartContext) {
-    let mutant = context.setup.planted.get();
-    let services = move || Crawls { mutant }.services();
-    let service_mutant = context.setup.planted.get();
-    let spec = if planted!(service_mutant, ServiceMutant::GroupNotDeclared) {
+    let services = || Crawls.services();
+    let spec = if planted!("crawl-group-not-declared") {
         &UNDECLARED_GROUP
     } else {
         &GROUP
@@ -76,15 +73,11 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
     let (group, mut local) = context.add_table_group(spec, section.cache_bytes, services);
 
     let settings = context.setup.resources.remove();
-    let settings = WorkerSettings {
-        mutant,
-        ..settings.expect("the node configures the crawler's HTTP client")
-    };
+    let settings: WorkerSettings = settings.expect("the node configures the crawler's HTTP client");
     let chromium: Option<Arc<Chromium>> = context.setup.resources.remove();
     let handle = CrawlHandle {
         index: settings.index.clone(),
         has_chromium: chromium.is_some(),
-        mutant: service_mutant,
         ..CrawlHandle::new(group, context.backend(), settings.index.is_some())
     };
     let host = context.setup.host.clone();
@@ -92,8 +85,7 @@ fn start(section: &CrawlSection, context: &mut StartContext) {
         while let Some((replica, changed)) = local.start().await {
             let crawl = async {
                 match Worker::new(&host, settings.clone()) {
-                    Ok(mut worker) => {
-                        worker.service_mutant = service_mutant;
+                    Ok(worker) => {
                         worker
                             .with_chromium(chromium.clone())
                             .run(TablesHandle::new(replica, changed))

@@ -10,7 +10,6 @@
 
 pub mod api;
 mod chromium;
-mod compat;
 mod config;
 mod grpc;
 mod handle;
@@ -21,27 +20,25 @@ pub mod sitemap;
 mod worker;
 
 pub use chromium::Chromium;
-pub use command::{Command, CrawlError, Done};
-pub use compat::*;
+use command::{Command, CrawlError, Done};
 pub use config::{ChromiumSection, CrawlSection};
-pub use extended::{ExtendedCommand, ExtendedCrawls};
+use extended::{ExtendedCommand, ExtendedCrawls};
 pub use grpc::with_frontier;
-pub use handle::{CrawlHandle, ServiceMutant};
+pub use handle::CrawlHandle;
 pub use index::{DocumentChange, Index, SiteIndex};
-pub use job::{CrawlJob, Noted, Status};
+use job::{CrawlJob, Noted, Status};
 pub use launch::{GROUP, MANIFEST};
-pub use mutant::Mutant;
-pub use options::{Options, Scope, Size, Span};
-pub use page::{CrawledPage, Outcome, pages_after};
-pub use service::Crawls;
-pub use worker::{Archives, Worker, WorkerSettings};
+use options::{Options, Scope, Size, Span};
+use page::{CrawledPage, Outcome, pages_after};
+use service::Crawls;
+pub use worker::{Archives, Worker, WorkerSettings, imports, session_parameters};
 
 /// Reads a job by its id.
-pub use job::find as find_job;
+use job::find as find_job;
 /// Reads the newest jobs.
-pub use job::newest as newest_jobs;
+use job::newest as newest_jobs;
 
 use holdfast_crawl_state::{
-    command, date, decode, encode, extended, foreign, frontier, job, millis, mutant, options, page,
-    rules, service, unreadable,
+    command, date, decode, encode, extended, foreign, frontier, job, millis, options, page, rules,
+    service, unreadable,
 };

@@ -5,6 +5,8 @@
     reason = "these tests run real programs"
 )]
 
+mod urls;
+
 use holdfast_fixtures::{ENGINE, Engine, Scripts, public, skip};
 use std::{path::PathBuf, process::Command};
 

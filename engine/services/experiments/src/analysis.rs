@@ -126,7 +126,6 @@ impl ExperimentsHandle {
                 Ok(report) => return Ok(report),
                 Err(unfinished) => unfinished,
             };
-            join.mutant = self.join_mutant;
 
             // A pass may move the pre-exposure periods, and the query must cover them.
             let query = events(join.design());

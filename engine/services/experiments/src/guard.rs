@@ -6,7 +6,7 @@ use crate::{
     record::Record,
 };
 use holdfast_api::{Consistency, Problem};
-use holdfast_experiment::{Design, Mutant, Report, report::Status};
+use holdfast_experiment::{Design, Report, report::Status};
 use holdfast_host::{BoxFuture, Moment, TaskHandle};
 use holdfast_planted::planted;
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
@@ -107,7 +107,7 @@ impl Task for Guardrails {
 /// Checks the guardrails of an experiment, and begins its next phase if that is due. Returns the delay until the next
 /// check.
 async fn watch(handle: &ExperimentsHandle, record: &Record) -> Result<Duration, Problem> {
-    let design = record.design(handle.mutant)?;
+    let design = record.design()?;
     let stops = design.plan.metrics.iter().any(|metric| metric.stops);
     if !stops && design.schedule(0).is_empty() {
         return Ok(MAX_INTERVAL);
@@ -188,7 +188,7 @@ async fn stop(handle: &ExperimentsHandle, design: &Design, reason: String) -> Re
     let rules = handle.flag_states(design).await?.reverting_rules(control)?;
     let flags = FlagChange::of(design, ACTOR, "is stopped by a guardrail")
         .map(|change| FlagChange { rules, ..change });
-    let flags = flags.filter(|_| !planted!(handle.mutant, FlagLeftOn));
+    let flags = flags.filter(|_| !planted!("flag-left-on"));
     let order = Order::Stop {
         reason: reason.clone(),
         shipped: Some(control.to_owned()),

@@ -1,12 +1,11 @@
 //! The node-local state of the service, and the analysis of stored rows.
 
 use crate::{Experiments, FlagTables, combine::Combiner, table::Table, witness::Pending};
-use holdfast_api::{Backend, Problem, ProblemKind as P, units};
-use holdfast_experiment::{
-    ALIAS_EVENT, EXPOSURES, Exposed, Join, JoinMutant, Mutant,
-    events::{Attributes, Row},
-};
+use holdfast_api::{Backend, Problem, ProblemKind as P};
+use holdfast_events::{Attributes, Row};
+use holdfast_experiment::{ALIAS_EVENT, EXPOSURES, Exposed, Join};
 use holdfast_host::BoxFuture;
+use holdfast_units as units;
 use serde::Deserialize;
 use std::{
     collections::BTreeMap,
@@ -129,9 +128,6 @@ pub struct Shared {
     pub(crate) backend: Arc<Backend>,
     pub(crate) section: ExperimentsSection,
     pub(crate) flags: &'static dyn FlagTables,
-    pub(crate) mutant: Option<Mutant>,
-    pub(crate) ramp_mutant: Option<crate::RampMutant>,
-    pub(crate) join_mutant: Option<JoinMutant>,
     pub(crate) pending: Mutex<Pending>,
     /// Held while exposures from flags are stored.
     pub(crate) flushing: tokio::sync::Mutex<()>,
@@ -158,24 +154,10 @@ impl ExperimentsHandle {
         store: Option<Box<dyn Store>>,
         tables: Experiments,
     ) -> ExperimentsHandle {
-        ExperimentsHandle::with_mutants(backend, section, store, tables, None, None)
-    }
-
-    pub(crate) fn with_mutants(
-        backend: Arc<Backend>,
-        section: ExperimentsSection,
-        store: Option<Box<dyn Store>>,
-        Experiments { flags, mutant }: Experiments,
-        ramp_mutant: Option<crate::RampMutant>,
-        join_mutant: Option<JoinMutant>,
-    ) -> ExperimentsHandle {
         ExperimentsHandle(Arc::new(Shared {
             backend,
             section,
-            flags,
-            mutant,
-            ramp_mutant,
-            join_mutant,
+            flags: tables.flags,
             store,
             uploads: Combiner::default(),
             pending: Mutex::default(),

@@ -2,10 +2,9 @@
 
 use crate::Table;
 use holdfast_api::Problem;
-use holdfast_experiment::{
-    ALIAS_EVENT, Admission, Aliases, Design, Mutant,
-    events::{self, Attributes, Each, Fault, Kind, Options, Row, Summary, format_time},
-};
+use holdfast_events as events;
+use holdfast_events::{Attributes, Each, Fault, Kind, Options, Row, Summary, format_time};
+use holdfast_experiment::{ALIAS_EVENT, Admission, Aliases, Design};
 use holdfast_planted::planted;
 use holdfast_tabular::{Quoting, RowWriter};
 use std::{
@@ -113,11 +112,7 @@ pub(crate) fn to_json<'a>(
 
 /// Reads events. A missing ID is derived from the event's content and the number of identical events before it in the
 /// file. The event therefore counts once if it is uploaded again, even within a longer export.
-pub(crate) fn of_events(
-    file: &[u8],
-    options: &FileOptions,
-    mutant: Option<Mutant>,
-) -> Result<(Batches, Summary), Fault> {
+pub(crate) fn of_events(file: &[u8], options: &FileOptions) -> Result<(Batches, Summary), Fault> {
     let mut upload = Upload::default();
     let mut text = String::new();
     let mut remaining = options
@@ -148,7 +143,7 @@ pub(crate) fn of_events(
             text.extend(json.iter().flat_map(|json| ["\n", json]));
             let hash = xxh3_128(text.as_bytes()) as u64;
             let number = equals.entry(hash).or_default();
-            *number += u32::from(!planted!(mutant, TwinsMerged));
+            *number += u32::from(!planted!("twin-events-merged"));
             text.clear();
             let _ = write!(text, "{hash:016x}-{number}");
         }

@@ -3,7 +3,6 @@
 use crate::{ExperimentsHandle, ExperimentsSection, Guard, api::SERVICE};
 use holdfast_api::launch::{Launcher, Manifest, StartContext, Step};
 
-#[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)
@@ -15,14 +14,7 @@ impl Launcher for ExperimentsSection {
             let resources = &mut context.setup.resources;
             let store = resources.remove();
             let tables = resources.remove().expect("the node connects the flags");
-            let handle = ExperimentsHandle::with_mutants(
-                context.backend(),
-                self.clone(),
-                store,
-                tables,
-                context.setup.planted.get(),
-                context.setup.planted.get(),
-            );
+            let handle = ExperimentsHandle::new(context.backend(), self.clone(), store, tables);
             context.add_part(Guard::start(&handle));
             context.add_service(handle);
             Ok(())

@@ -6,7 +6,6 @@
 mod analysis;
 pub mod api;
 mod combine;
-mod compat;
 mod guard;
 mod handle;
 mod intake;
@@ -18,14 +17,13 @@ mod rules;
 mod table;
 mod witness;
 
-pub use apply::{Experiments, FlagChange, FlagRule, FlagTables};
-pub use compat::*;
+use apply::{Experiments, FlagChange, FlagRule, FlagTables};
+pub use combine::Combiner;
 pub use guard::Guard;
 pub use handle::{ExperimentsHandle, ExperimentsSection, Reading, Refresh, Store};
 pub use launch::MANIFEST;
-pub use progress::RampMutant;
-pub use ramps::Ramps;
-pub use record::{Experiment, State};
+use ramps::Ramps;
+use record::{Experiment, State};
 pub use table::Table;
 
 use holdfast_experiments_state::{apply, ramps, record};

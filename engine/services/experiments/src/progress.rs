@@ -9,14 +9,6 @@ use holdfast_api::{Consistency, Problem, ProblemKind as P};
 use holdfast_experiment::{Design, SLOTS, Share, Timeline};
 use holdfast_planted::planted;
 
-/// A planted bug in the raising of traffic.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RampMutant {
-    /// The variants are drawn again for each share of traffic.
-    VariantsRedrawn,
-}
-
 /// An experiment's ramps and pauses since its start.
 pub(crate) struct Progress {
     /// The design with the current traffic and the actual timeline.
@@ -55,7 +47,7 @@ impl Progress {
 impl ExperimentsHandle {
     /// Returns an experiment's design with its current traffic. The record must have been read before.
     pub(crate) async fn current_design(&self, record: &Record) -> Result<Design, Problem> {
-        let mut design = record.design(self.mutant)?;
+        let mut design = record.design()?;
         let id = record.id.clone();
         let raises = self
             .backend
@@ -69,7 +61,7 @@ impl ExperimentsHandle {
 
     /// Reads an experiment's phases and pauses. The record must have been read before.
     pub(crate) async fn progress(&self, record: &Record) -> Result<Progress, Problem> {
-        let mut design = record.design(self.mutant)?;
+        let mut design = record.design()?;
         let flags = self.flags;
         let id = record.id.clone();
         let set = design.set().to_owned();
@@ -123,11 +115,12 @@ impl ExperimentsHandle {
             return conflict(lowering(&record.id));
         }
         design.set_traffic(Share(traffic));
-        if planted!(self.ramp_mutant, RampMutant::VariantsRedrawn) {
+        if planted!("ramp-redraws-variants") {
             design.plan.salt = Some(traffic.to_string());
         }
-        if record.place.first_slot + design.slots() > SLOTS {
-            let max_percent = f64::from((SLOTS - record.place.first_slot) * 100) / f64::from(SLOTS);
+        if record.allocation.first_slot + design.slots() > SLOTS {
+            let max_percent =
+                f64::from((SLOTS - record.allocation.first_slot) * 100) / f64::from(SLOTS);
             return conflict(format!(
                 "experiment `{}` can have at most {max_percent} % of its layer",
                 record.id
@@ -135,7 +128,7 @@ impl ExperimentsHandle {
         }
 
         let states = self.flag_states(&design).await?;
-        let rules = states.ramping_rules(record.place.first_slot);
+        let rules = states.ramping_rules(record.allocation.first_slot);
         let flags = FlagChange::of(
             &design,
             author,

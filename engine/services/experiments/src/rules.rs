@@ -13,9 +13,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The data version that added named rules. Earlier versions would drop their condition in a ramp.
-const NAMED_RULES_SINCE: u32 = 29;
-
 /// The users whom an experiment's flags leave to it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ExperimentEnrolment")]
@@ -90,9 +87,6 @@ impl ExperimentsHandle {
             })?;
             named.0.entry(flag.to_owned()).or_default().push(number);
         }
-
-        let required = self.backend.tables.require(NAMED_RULES_SINCE).await;
-        required.map_err(|error| self.backend.not_applied(error))?;
         Ok(named)
     }
 }

@@ -20,7 +20,8 @@ impl Table {
         create: "CREATE TABLE IF NOT EXISTS experiment_exposures (experiment text NOT NULL, occurred_at timestamptz NOT NULL, \
                  unit text NOT NULL, variant text NOT NULL, cluster_id text) ORDER BY (experiment, occurred_at)",
     };
-    pub(crate) const EVENTS: Table = Table {
+    /// The events, without the optional columns.
+    pub const EVENTS: Table = Table {
         name: EVENTS,
         columns: &["event", "occurred_at", "unit", "value", "id"],
         create: "CREATE TABLE IF NOT EXISTS experiment_events (event text NOT NULL, occurred_at timestamptz NOT NULL, \
@@ -39,7 +40,8 @@ impl Table {
         ],
         ..Table::EXPOSURES
     };
-    pub(crate) const WIDE_EVENTS: Table = Table {
+    /// The events, with the optional columns.
+    pub const WIDE_EVENTS: Table = Table {
         columns: &[
             "event",
             "occurred_at",

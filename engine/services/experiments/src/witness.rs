@@ -5,7 +5,7 @@ use crate::{
     ExperimentsHandle, Table,
     intake::{Rows, to_json},
 };
-use holdfast_experiment::{Assigner, Assignment, Design, Mutant};
+use holdfast_experiment::{Assigner, Assignment, Design};
 use holdfast_planted::planted;
 use serde_json::Value;
 use std::{
@@ -84,8 +84,7 @@ impl ExperimentsHandle {
             let mut parts = terms.splitn(3, ' ');
             let started = parts.next()?.parse().ok()?;
             let first_slot = parts.next()?.parse().ok()?;
-            let mut design = Design::read(parts.next()?).ok()?;
-            design.mutant = self.mutant;
+            let design = Design::read(parts.next()?).ok()?;
             let assigner = Assignment {
                 design: &design,
                 first_slot,
@@ -230,7 +229,7 @@ impl ExperimentsHandle {
             }
         }
         let mut pending = self.pending();
-        if stored.is_ok() || planted!(self.mutant, ExposuresDropped) {
+        if stored.is_ok() || planted!("exposures-dropped") {
             for (rows, chunks) in pending.rows.iter_mut().zip(&chunks) {
                 rows.0.drain(..chunks.len());
             }

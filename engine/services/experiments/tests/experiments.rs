@@ -1,5 +1,7 @@
 //! Experiments, used through the binary. The Python scripts beside this file have the cases.
 
+mod combine;
+
 use holdfast_fixtures::{Scripts, public};
 
 const SCRIPTS: Scripts = Scripts {

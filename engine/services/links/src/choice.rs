@@ -16,7 +16,7 @@ pub struct Choice {
     /// Origins whose robots.txt rules and crawl delay are ignored. Their sitemaps are still read.
     pub open: BTreeSet<Origin>,
     /// Maps URLs to local files, if files are checked. Patterns then match file names.
-    pub places: Option<PathMap>,
+    pub paths: Option<PathMap>,
 }
 
 /// An invalid pattern or status.
@@ -66,7 +66,7 @@ impl Choice {
 
     /// Whether to skip a link to `url` on `page`. Entries of the list of start pages are never skipped.
     pub fn leaves_out(&self, url: &str, page: &str) -> bool {
-        let Some(paths) = &self.places else {
+        let Some(paths) = &self.paths else {
             return self.excludes(&[url]);
         };
         if paths.list == page {

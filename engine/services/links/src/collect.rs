@@ -108,7 +108,7 @@ impl<'a> LinkCollector<'a> {
     }
 
     fn web(&self, url: &Url, fragment: Option<&str>) -> FoundTarget {
-        let paths = self.choice.places.as_ref();
+        let paths = self.choice.paths.as_ref();
         let local = paths.and_then(|paths| paths.local(url));
         let mut url = local.unwrap_or_else(|| url.clone());
         userinfo::share(self.document, &mut url);

@@ -1,8 +1,9 @@
 //! The `[links]` section of a node's configuration.
 
 use crate::{Choice, InvalidChoice, LinksSettings, report::PathMap};
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use holdfast_http::{Addresses, Origin, RequestError, tls::Roots};
+use holdfast_units as units;
 use holdfast_web::robots::ProductToken;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use serde::Deserialize;
@@ -48,7 +49,7 @@ pub struct LinksSection {
     pub sites: BTreeMap<String, SiteSection>,
     /// The mapping from URLs to local files, when files are being checked.
     #[serde(skip)]
-    pub places: Option<PathMap>,
+    pub paths: Option<PathMap>,
 }
 
 /// A `[links.sites."ORIGIN"]` section.
@@ -73,7 +74,7 @@ impl fmt::Debug for SiteSection {
 
 /// The reason why the sites or the filters of `[links]` are invalid.
 #[derive(Debug, thiserror::Error)]
-enum ConfigError {
+enum SectionError {
     #[error("links.sites: `{0}` is not a valid origin, such as `https://staging.example.org`")]
     Origin(String),
     #[error(
@@ -90,11 +91,11 @@ enum ConfigError {
 }
 
 impl SiteSection {
-    fn headers(&self) -> Result<HeaderMap, ConfigError> {
+    fn headers(&self) -> Result<HeaderMap, SectionError> {
         let mut headers = HeaderMap::new();
         for (name, text) in &self.headers {
             let value = HeaderValue::from_str(text)
-                .map_err(|_| ConfigError::HeaderValue { name: name.clone() })?;
+                .map_err(|_| SectionError::HeaderValue { name: name.clone() })?;
             if name.eq_ignore_ascii_case("cookie") {
                 headers.append(header::COOKIE, value);
                 continue;
@@ -127,44 +128,53 @@ impl Default for LinksSection {
             include: Vec::new(),
             accept: Vec::new(),
             sites: BTreeMap::new(),
-            places: None,
+            paths: None,
         }
     }
 }
 
 impl LinksSection {
-    /// Returns an error message if the section is invalid.
-    pub fn fault(&self) -> Option<String> {
+    /// Checks the section's values.
+    pub fn validate(&self) -> Result<(), ConfigError> {
         if let Err(error) = ProductToken::new(&self.product) {
-            return Some(format!("links.product: {error}"));
+            return Err(ConfigError::new(format!("links.product: {error}")));
         }
         if HeaderValue::from_str(&self.user_agent).is_err() {
-            return Some("links.user_agent is not a valid header value".into());
+            return Err(ConfigError::new(
+                "links.user_agent is not a valid header value",
+            ));
         }
         for (name, value) in [("per_host", self.per_host), ("in_flight", self.in_flight)] {
             if !(1..=10_000).contains(&value) {
-                return Some(format!("links.{name} must be between 1 and 10,000"));
+                return Err(ConfigError::new(format!(
+                    "links.{name} must be between 1 and 10,000"
+                )));
             }
         }
         let second = Duration::from_secs(1);
         if self.lease < second / 4 || self.lease > second * 600 {
-            return Some("links.lease must be between 250 ms and 10 min".into());
+            return Err(ConfigError::new(
+                "links.lease must be between 250 ms and 10 min",
+            ));
         }
-        let error = self.site_headers().err().or_else(|| self.choice().err());
-        error.map(|error| error.to_string())
+
+        let invalid = |error: SectionError| ConfigError::new(error.to_string());
+        self.site_headers().map_err(invalid)?;
+        self.choice().map_err(invalid)?;
+        Ok(())
     }
 
-    fn sites(&self) -> impl Iterator<Item = Result<(Origin, &SiteSection), ConfigError>> {
+    fn sites(&self) -> impl Iterator<Item = Result<(Origin, &SiteSection), SectionError>> {
         self.sites.iter().map(|(text, site)| {
             let origin = Url::parse(text).ok().and_then(|url| Origin::of(&url).ok());
 
             origin
                 .map(|origin| (origin, site))
-                .ok_or_else(|| ConfigError::Origin(text.clone()))
+                .ok_or_else(|| SectionError::Origin(text.clone()))
         })
     }
 
-    fn site_headers(&self) -> Result<BTreeMap<Origin, HeaderMap>, ConfigError> {
+    fn site_headers(&self) -> Result<BTreeMap<Origin, HeaderMap>, SectionError> {
         let headers = self.sites().map(|found| {
             let (origin, site) = found?;
             Ok((origin, site.headers()?))
@@ -172,7 +182,7 @@ impl LinksSection {
         headers.collect()
     }
 
-    fn choice(&self) -> Result<Choice, ConfigError> {
+    fn choice(&self) -> Result<Choice, SectionError> {
         let choice = Choice::read(&self.exclude, &self.include, &self.accept);
         let mut choice = choice.map_err(|error| {
             let key = match &error {
@@ -182,7 +192,7 @@ impl LinksSection {
                 InvalidChoice::Pattern { .. } => "include",
                 InvalidChoice::Status(_) => "accept",
             };
-            ConfigError::Filter { key, error }
+            SectionError::Filter { key, error }
         })?;
         for found in self.sites() {
             let (origin, site) = found?;
@@ -190,7 +200,7 @@ impl LinksSection {
                 choice.open.insert(origin);
             }
         }
-        choice.places.clone_from(&self.places);
+        choice.paths.clone_from(&self.paths);
         Ok(choice)
     }
 

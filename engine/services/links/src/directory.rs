@@ -16,8 +16,6 @@ use std::{
 };
 use url::Url;
 
-pub use crate::compat::directory_aliases::*;
-
 /// File extensions and media types of pages, whose links are checked.
 const PAGES: [(&str, &str); 6] = [
     ("html", "text/html"),
@@ -131,7 +129,7 @@ impl Directory {
         let paths = PathMap {
             server,
             site: site.cloned(),
-            folder: directory,
+            directory,
             list: format!("{base}{LIST}"),
             listed: self.pages.len() as u64,
             is_whole: self.is_whole,
@@ -145,17 +143,14 @@ impl Directory {
         let stats = Arc::new(ServerStats::default());
         let handler = Arc::new(handler);
         let server = Server::start(host, listener, None, LIMITS, stats, handler);
-        Ok(Served {
-            places: paths,
-            server,
-        })
+        Ok(Served { paths, server })
     }
 }
 
 /// A running server of local files.
 pub struct Served {
     /// Maps the server's URLs to file names.
-    pub places: PathMap,
+    pub paths: PathMap,
     /// Serves until this is dropped.
     #[expect(dead_code, reason = "it is kept, not used")]
     server: Server,

@@ -1,13 +1,13 @@
 //! Starts the link checker, and configures the node's outbound HTTP.
 
 use crate::{LinksSection, LinksSettings, LinksWorker, api::SERVICE};
-use holdfast_api::launch::{
-    LaunchError, Launcher, Manifest, NodeSettings, Outbound, Setup, StartContext, Step,
+use holdfast_api::{
+    ConfigError,
+    launch::{LaunchError, Launcher, Manifest, NodeSettings, Outbound, Setup, StartContext, Step},
 };
 use holdfast_host::{Host, read_file};
 use std::io;
 
-#[doc(hidden)]
 pub const MANIFEST: Manifest = Manifest {
     aliases: &[holdfast_tables::OUTBOX],
     request_tasks: &["links-events", "links-report"],
@@ -19,7 +19,6 @@ const MAX_ROOTS_BYTES: u64 = 16 << 20;
 
 impl LinksSection {
     /// Reads the trusted certificates, and returns the settings.
-    #[doc(hidden)]
     pub async fn load_settings(&self, host: &Host) -> Result<LinksSettings, LaunchError> {
         let Some(path) = self.roots.clone() else {
             return Ok(self.settings(None));
@@ -36,16 +35,14 @@ impl LinksSection {
 }
 
 impl Launcher for LinksSection {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        LinksSection::validate(self)
     }
 
     fn load<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
         Box::pin(async move {
             let settings = LinksSettings {
-                tables_mutant: setup.planted.get(),
-                mutant: setup.planted.get(),
-                bounds: setup.planted.get().unwrap_or_default(),
+                bounds: setup.overrides.get().unwrap_or_default(),
                 ..self.load_settings(&setup.host).await?
             };
             setup.resources.insert(Outbound {
@@ -61,14 +58,11 @@ impl Launcher for LinksSection {
         Box::pin(async move {
             if self.enabled {
                 let Setup {
-                    host,
-                    resources,
-                    planted,
-                    ..
+                    host, resources, ..
                 } = &context.setup;
                 let settings = resources.get().expect("the settings were loaded");
                 let tables = context.backend().tables.clone();
-                let worker = LinksWorker::start_planted(host, tables, settings, planted.get());
+                let worker = LinksWorker::start(host, tables, settings);
                 // It outlives the replica's shutdown, so that it can release its lease to the next leader.
                 context.guards.insert(worker.map_err(LaunchError::service)?);
             }

@@ -12,7 +12,6 @@ pub mod api;
 mod choice;
 mod classify;
 mod collect;
-mod compat;
 mod config;
 pub mod directory;
 mod launch;
@@ -26,26 +25,20 @@ mod stream;
 mod worker;
 
 pub use choice::{Choice, InvalidChoice};
-pub use command::{
+use command::{
     Checked, Command, Found, FoundTarget, LinksError, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES,
     NewJob, Onward, Outcome, Scope, Task,
 };
-pub use compat::*;
 pub use config::{LinksSection, SiteSection};
-pub use holdfast_api::time;
-#[doc(hidden)]
-pub use holdfast_links_state::packed::PackedLinks;
-pub use holdfast_links_state::query;
-pub use holdfast_planted::links::Mutant;
-pub use holdfast_web::address;
-pub use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
+use holdfast_links_state::packed::PackedLinks;
+use holdfast_links_state::query;
+use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
 pub use launch::MANIFEST;
-pub use perform::CheckMutant;
 pub use replacement::Replacement;
-pub use service::{Links, MAX_RUNNING};
+use service::{Links, MAX_RUNNING};
 pub use start_credentials::with_shared_credentials;
 pub use stream::{ReportError, ReportStream};
-pub use verdict::Verdict;
+use verdict::Verdict;
 pub use worker::{LinksSettings, LinksWorker};
 
 use holdfast_links_state::{command, identity, job, redirects, service, sweep, userinfo, verdict};

@@ -1,7 +1,7 @@
 //! Checks targets by running the tasks in the service's outbox.
 
 use crate::{
-    Choice, Mutant, Redirect, Timings, Verdict,
+    Choice, Redirect, Timings, Verdict,
     classify::{self, Classification, is_html},
     collect::LinkCollector,
     command::{Checked, Onward, Task, authority},
@@ -63,28 +63,6 @@ const MAX_DETAIL: usize = 300;
 /// The delay before a failed read of the tables is retried.
 const READ_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// A planted bug in what a check discloses or reports.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CheckMutant {
-    /// `Referer` keeps the password of the page.
-    PasswordInReferer,
-    /// The detail of a dead link quotes its URL with the password.
-    PasswordInDetail,
-    /// A link that could not be checked is reported as alive.
-    UncheckedReportedAlive,
-    /// A page that a script builds counts as read.
-    ScriptPageRead,
-    /// A report leaves out the results that are not broken before it counts them.
-    ReportCountsOnlyBroken,
-    /// The report of a failed or cancelled check replaces the previous one.
-    IncompleteReportPublished,
-    /// A report is written over the previous one.
-    ReportWrittenInPlace,
-    /// A report replaces the previous one before it is synced.
-    ReportRenamedUnsynced,
-}
-
 /// Checks targets, using one HTTP client and one robots.txt cache.
 pub(crate) struct Checker {
     host: Host,
@@ -93,8 +71,6 @@ pub(crate) struct Checker {
     robots: RobotsCache,
     probes: Probes,
     choice: Choice,
-    mutant: Option<Mutant>,
-    check_mutant: Option<CheckMutant>,
     /// The number of consecutive requests that each host has deferred with `Retry-After`.
     strikes: Mutex<BTreeMap<Origin, u32>>,
 }
@@ -126,8 +102,6 @@ impl Checker {
         robots: RobotsCache,
         probes: Probes,
         choice: Choice,
-        mutant: Option<Mutant>,
-        check_mutant: Option<CheckMutant>,
     ) -> Self {
         Checker {
             host: client.host().clone(),
@@ -136,8 +110,6 @@ impl Checker {
             robots,
             probes,
             choice,
-            mutant,
-            check_mutant,
             strikes: Mutex::default(),
         }
     }
@@ -198,17 +170,13 @@ impl Checker {
             checked.reason = RECOVERED.into();
             checked.detail = format!("succeeded on retry; the previous attempt failed: {last}");
         }
-        if planted!(self.check_mutant, CheckMutant::PasswordInDetail)
-            && checked.verdict == Verdict::Dead
-        {
+        if planted!("password-in-detail") && checked.verdict == Verdict::Dead {
             checked.detail = format!("cannot fetch {url}");
         }
-        if planted!(self.check_mutant, CheckMutant::UncheckedReportedAlive)
-            && checked.verdict == Verdict::Unverifiable
-        {
+        if planted!("unchecked-reported-alive") && checked.verdict == Verdict::Unverifiable {
             checked.verdict = Verdict::Alive;
         }
-        if planted!(self.check_mutant, CheckMutant::ScriptPageRead) && checked.reason == SCRIPTED {
+        if planted!("script-page-read") && checked.reason == SCRIPTED {
             checked.reason.clear();
         }
         checked.timings.total_ms = millis(self.host.now().since(began));
@@ -274,7 +242,7 @@ impl Checker {
     }
 
     fn referer<'a>(&self, page: &'a str) -> Cow<'a, str> {
-        if planted!(self.check_mutant, CheckMutant::PasswordInReferer) {
+        if planted!("password-in-referer") {
             return page.into();
         }
         userinfo::without(page)
@@ -291,7 +259,7 @@ impl Checker {
             self.strikes().remove(&origin);
             return None;
         }
-        if planted!(self.mutant, RetryAfterIgnored) {
+        if planted!("retry-after-ignored") {
             return None;
         }
         let after = holdfast_http::retry_after(&response.head.headers, self.host.unix_time())?;

@@ -1,6 +1,6 @@
 //! Replaces a report file, so that neither an incomplete check nor a crash destroys the previous report.
 
-use crate::{CheckMutant, Status};
+use crate::Status;
 use bytes::Bytes;
 use holdfast_host::{Disk, FileId, Host, OpenMode, write_all_at};
 use holdfast_planted::planted;
@@ -10,23 +10,17 @@ use std::{
 };
 
 /// A new report for an existing `FILE`. It stays in `FILE.partial` until it is committed.
-#[doc(hidden)]
 pub struct Replacement {
     host: Host,
     existing: PathBuf,
     partial: PathBuf,
     length: u64,
-    mutant: Option<CheckMutant>,
 }
 
 impl Replacement {
     /// Starts an empty report. `existing` must be a canonical path.
-    pub async fn begin(
-        host: &Host,
-        existing: &Path,
-        mutant: Option<CheckMutant>,
-    ) -> io::Result<Replacement> {
-        let partial = if planted!(mutant, CheckMutant::ReportWrittenInPlace) {
+    pub async fn begin(host: &Host, existing: &Path) -> io::Result<Replacement> {
+        let partial = if planted!("report-written-in-place") {
             existing.to_owned()
         } else {
             existing.with_added_extension("partial")
@@ -36,7 +30,6 @@ impl Replacement {
             existing: existing.to_owned(),
             partial,
             length: 0,
-            mutant,
         };
         let truncate = |disk: &mut dyn Disk, file| match disk.len(file)? {
             0 => Ok(()),
@@ -61,8 +54,7 @@ impl Replacement {
 
     /// Commits the report of a check that ended with `status`, unless it is incomplete. Returns whether it did.
     pub async fn commit_if_completed(&self, status: Status) -> io::Result<bool> {
-        let is_completed = status == Status::Completed
-            || planted!(self.mutant, CheckMutant::IncompleteReportPublished);
+        let is_completed = status == Status::Completed || planted!("incomplete-report-published");
         if is_completed {
             self.commit().await?;
         }
@@ -72,7 +64,7 @@ impl Replacement {
     /// Durably replaces the existing file.
     pub async fn commit(&self) -> io::Result<()> {
         // Otherwise, a power failure could leave an empty file in place of both reports.
-        if !planted!(self.mutant, CheckMutant::ReportRenamedUnsynced) {
+        if !planted!("report-renamed-unsynced") {
             self.with_partial("sync", |disk, file| disk.sync(file))
                 .await?;
         }

@@ -1,4 +1,4 @@
-use crate::{Mutant, command::MAX_URL_BYTES};
+use crate::command::MAX_URL_BYTES;
 use holdfast_host::{BoxFuture, Host, Moment};
 use holdfast_http::{
     BodyPolicy, Client, CookieJar, FetchError, Gate, GateError, Hop, Origin, Request,
@@ -68,16 +68,10 @@ pub(crate) struct RobotsCache {
     takeovers: AtomicU32,
     /// Origins whose rules and crawl delay are ignored.
     open: BTreeSet<Origin>,
-    mutant: Option<Mutant>,
 }
 
 impl RobotsCache {
-    pub fn new(
-        client: &Client,
-        crawler: ProductToken,
-        open: BTreeSet<Origin>,
-        mutant: Option<Mutant>,
-    ) -> Self {
+    pub fn new(client: &Client, crawler: ProductToken, open: BTreeSet<Origin>) -> Self {
         RobotsCache {
             host: client.host().clone(),
             client: client.clone(),
@@ -85,7 +79,6 @@ impl RobotsCache {
             known: Mutex::default(),
             takeovers: AtomicU32::new(0),
             open,
-            mutant,
         }
     }
 
@@ -93,7 +86,7 @@ impl RobotsCache {
     /// delay. `gap` applies to the request for robots.txt, if one is needed.
     pub async fn rules(&self, url: &Url, gap: Duration) -> Result<Rules, FetchError> {
         let origin = Origin::of(url)?;
-        let entry = if planted!(self.mutant, RobotsShared) {
+        let entry = if planted!("robots-shared") {
             self.entry(&Origin::of(
                 &Url::parse("http://all.example/").expect("a URL"),
             )?)
@@ -141,7 +134,7 @@ impl RobotsCache {
     }
 
     async fn fetch(&self, url: &Url, origin: &Origin, gap: Duration) -> Rules {
-        let first = if planted!(self.mutant, GapOfTheFirst) {
+        let first = if planted!("gap-of-the-first-job") {
             gap
         } else {
             Duration::ZERO
@@ -180,7 +173,7 @@ impl RobotsCache {
             Err(error) => Rules::Failed(error),
         };
         let is_forgotten =
-            planted!(self.mutant, DelayForgotten) && self.takeovers.load(Ordering::Relaxed) > 1;
+            planted!("delay-forgotten") && self.takeovers.load(Ordering::Relaxed) > 1;
         if let Rules::Available(robots) = &rules
             && !is_forgotten
             && !self.open.contains(origin)
@@ -220,7 +213,7 @@ pub(crate) struct RobotsGate<'a> {
 
 impl Gate for RobotsGate<'_> {
     fn gap(&self) -> Duration {
-        if planted!(self.robots.mutant, GapOfTheFirst) {
+        if planted!("gap-of-the-first-job") {
             Duration::ZERO
         } else {
             self.gap

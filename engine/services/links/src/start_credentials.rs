@@ -56,7 +56,6 @@ impl StartCredentials {
 }
 
 /// Returns start URLs in which those of one origin share their credentials.
-#[doc(hidden)]
 pub fn with_shared_credentials(mut start_urls: Vec<String>) -> Vec<String> {
     let credentials = StartCredentials::of(&start_urls);
     for text in &mut start_urls {

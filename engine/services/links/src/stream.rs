@@ -1,9 +1,10 @@
 use crate::{
     CheckJob, JobId, LinkResult, Verdict,
     query::{self, Filter, MAX_PAGE},
-    report::{Change, Format, PathMap, Report, ReportOptions, Totals},
+    report::{Format, PathMap, Report, ReportOptions, Totals},
 };
 use holdfast_host::Host;
+use holdfast_links_state::compare::Change;
 use holdfast_replica::{Consistency, RequestError};
 use holdfast_tables::{CallError, Reader, SqlError, TablesHandle};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -57,7 +58,7 @@ impl ReportStream {
         options: &ReportOptions,
     ) -> ReportStream {
         let mut head = String::new();
-        let shown = options.places.as_ref().map(|paths| paths.job(&job));
+        let shown = options.paths.as_ref().map(|paths| paths.job(&job));
         let report = Report::begin(format, shown.as_ref().unwrap_or(&job), options, &mut head);
         ReportStream {
             host: host.clone(),
@@ -67,7 +68,7 @@ impl ReportStream {
             report: Some(report),
             after: 0,
             head,
-            paths: options.places.clone(),
+            paths: options.paths.clone(),
         }
     }
 

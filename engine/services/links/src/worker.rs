@@ -1,5 +1,5 @@
 use crate::{
-    CheckMutant, Choice, Command, Links, Mutant, Outcome,
+    Choice, Command, Links, Outcome,
     command::MAX_REDIRECTS,
     perform::{CheckPerformer, Checker},
     probe::Probes,
@@ -55,10 +55,6 @@ pub struct LinksSettings {
     pub lease: Duration,
     /// The number of links that a checker holds in memory.
     pub bounds: OutboxBounds,
-    /// A planted bug in the tables. Has an effect only when debug assertions are enabled.
-    pub tables_mutant: Option<holdfast_tables::Mutant>,
-    /// A planted bug in the link checker. Has an effect only when debug assertions are enabled.
-    pub mutant: Option<Mutant>,
 }
 
 impl Default for LinksSettings {
@@ -76,8 +72,6 @@ impl Default for LinksSettings {
             choice: Choice::default(),
             lease: Duration::from_secs(3),
             bounds: OutboxBounds::default(),
-            tables_mutant: None,
-            mutant: None,
         }
     }
 }
@@ -99,15 +93,6 @@ impl LinksWorker {
         tables: TablesHandle,
         settings: &LinksSettings,
     ) -> Result<LinksWorker, ConfigError> {
-        LinksWorker::start_planted(host, tables, settings, None)
-    }
-
-    pub(crate) fn start_planted(
-        host: &Host,
-        tables: TablesHandle,
-        settings: &LinksSettings,
-        mutant: Option<CheckMutant>,
-    ) -> Result<LinksWorker, ConfigError> {
         let client = Client::new(
             host,
             settings.client_config("link checker"),
@@ -118,25 +103,15 @@ impl LinksWorker {
             &client,
             settings.product.clone(),
             settings.choice.open.clone(),
-            settings.mutant,
         );
         let probes = Probes::new(nonce);
         let choice = settings.choice.clone();
-        let checker = Checker::new(
-            client,
-            tables.clone(),
-            robots,
-            probes,
-            choice,
-            settings.mutant,
-            mutant,
-        );
+        let checker = Checker::new(client, tables.clone(), robots, probes, choice);
         let pool = PoolSettings {
             in_flight: settings.in_flight,
             per_lane: settings.per_host,
             lease: settings.lease,
             bounds: settings.bounds,
-            mutant: settings.tables_mutant,
             ..PoolSettings::default()
         };
         let performer = Arc::new(CheckPerformer(Arc::new(checker)));
@@ -182,11 +157,6 @@ impl LinksSettings {
         config.timeouts.body = self.timeout;
         config.timeouts.connect = self.connect_timeout;
         config.timeouts.tls = self.connect_timeout;
-        config.mutant = match self.mutant {
-            Some(Mutant::LoopWithoutCookies) => Some(holdfast_http::Mutant::LoopWithoutCookies),
-            Some(Mutant::GapByWallClock) => Some(holdfast_http::Mutant::GapByWallClock),
-            _ => None,
-        };
         config.limits.max_redirects = MAX_REDIRECTS;
         config.limits.max_per_origin = self.per_host;
         config.limits.max_connections = self.in_flight * 2;

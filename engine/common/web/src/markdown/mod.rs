@@ -20,11 +20,9 @@ use std::{borrow::Cow, collections::BTreeMap, ops::Range};
 use url::Url;
 
 /// The [`Link::element`] of a reference without a definition, such as `[text][label]`. It has no target.
-#[doc(hidden)]
 pub const UNDEFINED_REFERENCE: &str = "[reference]";
 
 /// The prefix of the ids in GitHub's HTML. A script there makes fragments without it work.
-#[doc(hidden)]
 pub const ID_PREFIX: &str = "user-content-";
 
 /// GitHub's extensions of CommonMark, apart from bare URLs.
@@ -35,8 +33,6 @@ const SYNTAX: Syntax = Syntax::ENABLE_TABLES
 
 /// Parses a decoded document.
 pub fn parse(markdown: &str, document: &Url, options: &Options) -> Page {
-    // Strip the byte order mark that some editors write.
-    let markdown = markdown.strip_prefix('\u{feff}').unwrap_or(markdown);
     let markdown = &boxes_as_list_items(markdown);
     let (html, undefined) = render(markdown);
 

@@ -158,7 +158,9 @@ impl Outline {
         let context = &mut self.context;
         match (&*tag.name, &*role) {
             (b"main", _) | (_, "main") => {
-                (context.is_main, context.is_article, context.is_left_out) = (true, true, false)
+                context.is_main = true;
+                context.is_article = true;
+                context.is_left_out = false;
             }
             (b"dialog" | b"nav" | b"noscript" | b"search" | b"select", _)
             | (
@@ -174,11 +176,14 @@ impl Outline {
             _ => {}
         }
         if context.is_main && !self.has_main {
-            (self.has_main, self.chars, self.link_bytes) = (true, 0, 0);
+            self.has_main = true;
+            self.chars = 0;
+            self.link_bytes = 0;
             self.text.clear();
             self.headings.clear();
             for element in &mut self.open {
-                (element.has_hint, element.start) = (false, Mark::default());
+                element.has_hint = false;
+                element.start = Mark::default();
             }
         }
 
@@ -215,7 +220,8 @@ impl Outline {
             let link_bytes = self.link_bytes - start.link_bytes;
             if has_hint && (bytes < SHORT_BYTES || 2 * link_bytes > bytes) {
                 self.text.truncate(start.bytes);
-                (self.chars, self.link_bytes) = (start.chars, start.link_bytes);
+                self.chars = start.chars;
+                self.link_bytes = start.link_bytes;
                 self.headings.truncate(
                     self.headings
                         .partition_point(|heading| heading.start < start.bytes),

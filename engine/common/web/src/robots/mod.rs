@@ -146,7 +146,6 @@ impl ProductToken {
     ///
     /// That is the name after `compatible;`, or else the first product that is not a browser's. The rules for `self`
     /// still apply if the header or a file has no such name.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_user_agent(self, user_agent: &str) -> ProductToken {
         let header = user_agent.to_ascii_lowercase();
@@ -171,7 +170,6 @@ impl ProductToken {
     }
 
     /// Returns the token and its fallbacks.
-    #[doc(hidden)]
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::successors(Some(self), |token| token.fallback.as_deref()).map(Self::as_str)
     }
@@ -226,7 +224,8 @@ impl Robots {
             match line {
                 Line::UserAgent(value) => {
                     if !is_among_agents {
-                        (is_own, is_any) = (false, false);
+                        is_own = false;
+                        is_any = false;
                         is_among_agents = true;
                     }
                     match parse::agent(value) {

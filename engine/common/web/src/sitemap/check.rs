@@ -65,8 +65,7 @@ struct Checker<'a> {
 
 /// Validates an uncompressed sitemap or index.
 pub fn check(bytes: &[u8]) -> Checked {
-    let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-    let xml = String::from_utf8_lossy(bytes);
+    let xml = holdfast_text::decode_lossy(bytes, holdfast_text::Charset::Utf8).text;
     let mut checker = Checker {
         cursor: Cursor::new(&xml),
         at: 0,

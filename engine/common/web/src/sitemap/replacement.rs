@@ -12,7 +12,6 @@ const UNFINISHED_PERCENT: u64 = 90;
 
 /// The reason why a new sitemap must not replace the published one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Incomplete {
     /// A request failed, and published URLs are missing.
     #[error("{failure}, and {missing} published URLs would be lost, such as {example}")]
@@ -73,7 +72,6 @@ impl Replacement {
     }
 
     /// Adds one published URL, such as a page of an archive.
-    #[doc(hidden)]
     pub fn add_published_url(&mut self, url: String) {
         self.missing.insert(url);
         self.published = self.missing.len() as u64;

@@ -94,7 +94,8 @@ impl Survey {
                     retained += 1;
                 }
             }
-            (from, *end) = (*end as usize, retained as u32);
+            from = *end as usize;
+            *end = retained as u32;
         }
         let mut ranks = vec![UNIT; self.ends.len()];
         for _ in 0..ROUNDS {

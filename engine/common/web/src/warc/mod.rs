@@ -51,6 +51,20 @@ fn matches(digest: &str, bytes: &[u8]) -> bool {
     is_match(BASE32.encode(&hash)) || is_match(HEXLOWER.encode(&hash))
 }
 
+/// The reason why a record is invalid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidRecord {
+    /// A required field is missing.
+    #[error("it has no {0}")]
+    MissingField(&'static str),
+    /// `WARC-Block-Digest` is wrong.
+    #[error("its block digest does not match")]
+    BlockDigest,
+    /// `WARC-Payload-Digest` is wrong.
+    #[error("its payload digest does not match")]
+    PayloadDigest,
+}
+
 impl Record {
     /// Creates a record with the fields common to all types. `date` is an RFC 3339 timestamp in UTC.
     pub fn new(kind: &str, id: &str, date: &str, content_type: &str, block: Vec<u8>) -> Record {
@@ -99,25 +113,30 @@ impl Record {
         Message::parse(&self.block).filter(|_| is_http)
     }
 
-    /// Validates the record. Returns a description of a missing field or a digest mismatch, if any.
-    pub fn fault(&self) -> Option<String> {
+    /// Checks the required fields and the digests.
+    pub fn validate(&self) -> Result<(), InvalidRecord> {
         let needed = ["WARC-Type", "WARC-Record-ID", "WARC-Date"];
         if let Some(name) = needed.iter().find(|name| self.field(name).is_none()) {
-            return Some(format!("it has no {name}"));
+            return Err(InvalidRecord::MissingField(name));
         }
         let block = self.field("WARC-Block-Digest");
         if block.is_some_and(|digest| !matches(digest, &self.block)) {
-            return Some("its block digest does not match".to_owned());
+            return Err(InvalidRecord::BlockDigest);
         }
         // The payload of revisit and segmented records is in other records.
         let is_whole = self.kind() != "revisit" && self.field("WARC-Segment-Number").is_none();
-        let digest = self.field("WARC-Payload-Digest").filter(|_| is_whole)?;
+        let Some(digest) = self.field("WARC-Payload-Digest").filter(|_| is_whole) else {
+            return Ok(());
+        };
         // Tools disagree on whether the payload includes the chunked encoding.
         let fits = match self.message() {
             Some(message) => matches(digest, message.body) || matches(digest, &message.unchunked()),
             None => matches(digest, &self.block),
         };
-        (!fits).then(|| "its payload digest does not match".to_owned())
+        if !fits {
+            return Err(InvalidRecord::PayloadDigest);
+        }
+        Ok(())
     }
 
     /// Serializes the record without compression.

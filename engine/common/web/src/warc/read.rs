@@ -9,12 +9,12 @@ const BLOCK_BYTES: u64 = 256 << 20;
 
 /// An error that stops reading an archive.
 #[derive(Debug, thiserror::Error)]
-#[error("record {record}: {why}")]
+#[error("record {record}: {reason}")]
 pub struct WarcError {
     /// The 1-based record number.
     pub record: u64,
     /// The cause.
-    pub why: String,
+    pub reason: String,
 }
 
 /// An iterator over the records of an archive of any version, compressed or not. It ends after the first error.
@@ -56,7 +56,7 @@ impl Iterator for Reader<'_> {
             };
             WarcError {
                 record: self.records,
-                why: reason,
+                reason,
             }
         });
         read.transpose()

@@ -207,7 +207,7 @@ fn warc_record_round_trips() {
     let bytes = [record().to_gzip(), record().to_gzip()].concat();
     let read: Result<Vec<Record>, _> = Reader::new(&bytes[..]).expect("memory").collect();
     assert_eq!(read.expect("it is whole"), [record(), record()]);
-    assert_eq!(record().fault(), None);
+    assert_eq!(record().validate(), Ok(()));
     assert_eq!(*record().message().expect("HTTP").unchunked(), *b"abc");
 }
 
@@ -238,7 +238,7 @@ fn corrupt_input_does_not_panic_and_block_corruption_is_detected() {
             let has_digest = read
                 .field("WARC-Block-Digest")
                 .is_some_and(|digest| digest.starts_with("sha1:"));
-            assert!(read.fault().is_some() || !has_digest || read.block == record().block);
+            assert!(read.validate().is_err() || !has_digest || read.block == record().block);
         }
     });
 }

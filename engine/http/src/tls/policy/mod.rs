@@ -1,6 +1,7 @@
 //! Restrictions on a port's TLS versions, cipher suites and accepted certificates.
 
-use super::{TlsError, der, provider, self_signed::pem};
+use super::{TlsError, der, provider};
+use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use rustls::{
     CertificateError, CipherSuite, DigitallySignedStruct, DistinguishedName, Error,
     SignatureScheme, SupportedProtocolVersion,
@@ -190,7 +191,10 @@ fn revoked_serials(text: &str) -> Option<BTreeSet<Vec<u8>>> {
 /// Converts a certificate revocation list from DER to PEM. Returns `None` for anything else.
 pub fn crl_to_pem(bytes: &[u8]) -> Option<String> {
     der::revoked_serials(bytes)?;
-    Some(pem("X509 CRL", bytes))
+    let lines = Vec::from_iter(bytes.chunks(48).map(|line| BASE64.encode(line))).join("\n");
+    Some(format!(
+        "-----BEGIN X509 CRL-----\n{lines}\n-----END X509 CRL-----\n"
+    ))
 }
 
 /// A verifier of client certificates that also applies a filter.

@@ -16,10 +16,10 @@ use holdfast_cli::{
     os::{absolute, files, s3},
     print_json,
 };
-use holdfast_crawl::{
-    CrawlJob, CrawledPage, Outcome,
-    api::{Pages, PagesReply},
-    pages_after,
+use holdfast_crawl::api::{Pages, PagesReply};
+use holdfast_crawl_state::{
+    job::CrawlJob,
+    page::{CrawledPage, Outcome, pages_after},
 };
 use holdfast_host::Host;
 use holdfast_replica::Consistency;

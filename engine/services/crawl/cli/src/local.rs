@@ -8,9 +8,13 @@ use holdfast_cli::{
     os::{self, absolute, stop_signal},
     progress::Progress,
 };
-use holdfast_crawl::{
-    Archives, Chromium, Command, CrawlJob, Crawls, ExtendedCommand, ExtendedCrawls, Options,
-    Status, Worker, api::SERVICE, newest_jobs,
+use holdfast_crawl::{Archives, Chromium, Worker, api::SERVICE};
+use holdfast_crawl_state::{
+    command::Command,
+    extended::{ExtendedCommand, ExtendedCrawls},
+    job::{CrawlJob, Status, newest as newest_jobs},
+    options::Options,
+    service::Crawls,
 };
 use holdfast_host::{
     BoxFuture, Host,

@@ -2,10 +2,8 @@
 
 use crate::{Crawl, local::PROGRESS_INTERVAL};
 use holdfast_cli::{Connection, Failure, finish, print_json, progress::Progress};
-use holdfast_crawl::{
-    Options, Status,
-    api::{JobRequest, Show, StartJob, StartRequest},
-};
+use holdfast_crawl::api::{JobRequest, Show, StartJob, StartRequest};
+use holdfast_crawl_state::{job::Status, options::Options};
 use holdfast_host::Host;
 use std::{process::ExitCode, time::Duration};
 

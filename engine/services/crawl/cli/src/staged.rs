@@ -6,7 +6,7 @@ use holdfast_cli::os::{
     files::{self, Draft, open_input, real_path, remove_file},
     s3, scratch_dir,
 };
-use holdfast_crawl::{CrawlJob, Status};
+use holdfast_crawl_state::job::{CrawlJob, Status};
 use holdfast_web::{gzip, sitemap::Replacement, urls::canonical};
 use std::{
     collections::BTreeSet,

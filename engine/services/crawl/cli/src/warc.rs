@@ -103,7 +103,7 @@ impl Warc {
         }
         let record =
             found.ok_or_else(|| Stopped::Failed(format!("no response found for {target_url}")))?;
-        if let Some(error) = record.fault() {
+        if let Err(error) = record.validate() {
             return Err(Stopped::Failed(format!(
                 "the record for {target_url} is corrupt: {error}"
             )));
@@ -131,7 +131,7 @@ impl Warc {
             let mut number = 0;
             read(path, |record| {
                 number += 1;
-                if let Some(error) = record.fault() {
+                if let Err(error) = record.validate() {
                     eprintln!("{}: record {number}: {error}", path.display());
                     faults += 1;
                 }

@@ -72,7 +72,7 @@ async fn find(context: &RequestContext<'_>, id: &str) -> Result<Option<CrawlJob>
 async fn require_group(context: &RequestContext<'_>, id: &str) -> Result<(), Problem> {
     if CrawlHandle::of(context.parts)?
         .group
-        .founder
+        .creator
         .is_founded()
         .await?
     {

@@ -7,7 +7,7 @@ mod start;
 use holdfast_api::{
     ProblemKind as P, Scope,
     backend::{COMMAND, READ},
-    table::Service,
+    table::Routes,
     typed_paths,
 };
 pub use jobs::{
@@ -19,7 +19,7 @@ pub use start::{Start, StartJob, StartRequest};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "crawl",
     about: "Crawl jobs, their pages and their sitemaps. URLFrontier clients access the frontier over gRPC.",
     paths: typed_paths!("crawl":

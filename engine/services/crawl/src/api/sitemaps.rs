@@ -87,7 +87,7 @@ async fn sitemap(
         .read(consistency, move |reader| Job::by_id(reader, &named))
         .await?;
     let job = match job {
-        Some(job) if !is_public || job.told.options.publish_sitemap => job,
+        Some(job) if !is_public || job.info.options.publish_sitemap => job,
         _ if is_public => {
             return Err(Problem::new(
                 ProblemKind::NotFound,

@@ -4,12 +4,11 @@ use super::{
     List, WRITE_PROBLEMS, WRITES,
     jobs::{change, job_reply},
 };
-use crate::{Command, CrawlHandle, CrawlJob, ExtendedCrawls, Options, index::Definition};
+use crate::{Command, CrawlHandle, CrawlJob, Options, index::Definition};
 use holdfast_api::{
     HandlerResult, Problem, ProblemKind, RequestContext, Scope, operations,
     table::{Operation, Reply},
 };
-use holdfast_tables::Service;
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,7 +17,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CrawlStartRequest")]
-#[non_exhaustive]
 pub struct StartRequest {
     /// The start URLs, rules and budgets.
     #[serde(flatten)]
@@ -108,9 +106,6 @@ async fn set_model(handle: &CrawlHandle, name: &str, model: &str) -> Result<(), 
         .and_then(|index| index.as_site_index());
     let index = index
         .ok_or_else(|| Problem::bad_request("the index does not support `embedding_model`"))?;
-    let upgraded = handle.backend.tables.require(ExtendedCrawls::SINCE).await;
-    upgraded.map_err(|error| handle.backend.not_applied(error))?;
-
     let (model, vectors) = index.embed(model, vec!["a".to_owned()]).await?;
     let definition = Definition {
         model: Some((&model, vectors.concat().len())),

@@ -6,7 +6,7 @@ mod messages {
 mod reads;
 
 use crate::{
-    Command, CrawlHandle, Done, ServiceMutant,
+    Command, CrawlHandle, Done,
     api::WRITES,
     foreign::{self, Call, ForeignReply, Item, Setting, Take},
     millis,
@@ -328,7 +328,7 @@ impl Frontier {
                 request.lease
             }),
         };
-        if planted!(self.handle.mutant, ServiceMutant::LeaseOmitted) {
+        if planted!("frontier-lease-omitted") {
             take.lease = 0;
         }
         // Clients poll constantly, so avoid writing to the log while no URL is ready.

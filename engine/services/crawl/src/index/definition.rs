@@ -41,16 +41,6 @@ impl Definition<'_> {
             Err(problem) if problem.kind == ProblemKind::BadRequest => {
                 index.ensure(name, self.to_json(false)).await?
             }
-            // During an upgrade to data version 29, `english` is rejected in a new index, but can be added to an existing one.
-            Err(problem)
-                if problem.kind == ProblemKind::Unavailable
-                    && self.analyzers.contains(&"english") =>
-            {
-                index
-                    .ensure(name, Definition::default().to_json(true))
-                    .await?;
-                index.ensure(name, self.to_json(true)).await?
-            }
             result => result?,
         };
         Ok(meta["holdfast"]["embedding"]["model"]
@@ -80,7 +70,7 @@ impl Definition<'_> {
         }
 
         let mut fields = json!({"url": short("crawl"), "title": short("crawl"), "description": short("crawl"), "text": long("crawl")});
-        // As with dynamic mapping, which earlier releases relied on.
+        // The same subfields as with dynamic mapping.
         for name in ["url", "title", "description", "text"] {
             fields[name]["fields"] = json!({"keyword": {"type": "keyword", "ignore_above": 256}});
         }
@@ -102,7 +92,6 @@ impl Definition<'_> {
             internal["passages_of"] = json!({"type": "keyword", "index": false});
         }
         fields["crawl"] = json!({"properties": internal});
-        // Earlier releases reject unknown members of `holdfast`.
         let meta = json!({"holdfast": ranking, "holdfast_fuzzy": true});
         json!({"settings": settings, "mappings": {"_meta": meta, "properties": fields}})
     }

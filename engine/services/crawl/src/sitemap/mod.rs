@@ -90,7 +90,6 @@ pub fn of_job<'a>(
 
 /// Like [`of_job`], for the finished job of a [standalone](crate::Worker::standalone) worker. It omits the pages that
 /// only an earlier run found a link to.
-#[doc(hidden)]
 pub fn of_standalone_job<'a>(
     host: &'a Host,
     tables: &'a TablesHandle,
@@ -160,7 +159,7 @@ async fn build<F: Future<Output = Result<Vec<Listed>, Problem>>>(
             .filter(|listed| is_page(listed))
             .for_each(|listed| survey.see(&listed.url, &listed.facts));
     }
-    let publication = job.told.options.news.clone();
+    let publication = job.info.options.news.clone();
     let ranked = host.blocking(move |_| survey.rank(publication)).await;
     let mut writer = Writer::new(&base, gzip);
     let mut files = Vec::new();
@@ -221,7 +220,7 @@ impl Published {
         let host = &handle.backend.host;
         let key = (job.number, base);
         let mut all = self.0.lock().await;
-        let is_running = job.told.status == crate::Status::Running;
+        let is_running = job.info.status == crate::Status::Running;
         let holds = |cached: &&CachedSitemap| {
             cached.version == job.version || (is_running && host.now().since(cached.at) < REFRESH)
         };
@@ -232,7 +231,7 @@ impl Published {
             |cursor: PageCursor| handle.read(Consistency::Stale, move |reader| cursor.read(reader));
         let orphans = BTreeSet::new();
         let mut sitemap = build(host, job, key.1.clone(), Gzip::Parts, &orphans, read).await?;
-        if planted!(handle.mutant, crate::ServiceMutant::SitemapStamped)
+        if planted!("sitemap-stamped")
             && let Some((_, bytes)) = sitemap.files.last_mut()
         {
             let stamp = format!("<!-- {} -->", host.unix_time().as_nanos());

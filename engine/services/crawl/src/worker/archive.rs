@@ -18,7 +18,7 @@ use std::{io, path::PathBuf};
 #[derive(Clone, Debug)]
 pub enum Archives {
     /// A directory with one file per job, named after the job id.
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// The file of the only job. It is compressed unless its name ends in `.warc` or `.warc.partial`.
     File(PathBuf),
 }
@@ -27,7 +27,7 @@ impl Archives {
     /// Returns the path of a job's archive.
     pub fn path(&self, job: &str) -> PathBuf {
         match self {
-            Archives::Folder(directory) => directory.join(format!("{job}.warc.gz")),
+            Archives::Directory(directory) => directory.join(format!("{job}.warc.gz")),
             Archives::File(file) => file.clone(),
         }
     }

@@ -1,7 +1,7 @@
 //! The state of a visit, through which its requests are paced and sent, and its results recorded.
 
 use super::{Running, Session, pacer::Turn, recorder::Recorded};
-use crate::{Mutant, rules::host_of};
+use crate::rules::host_of;
 use holdfast_host::{
     Moment,
     race::{First, first},
@@ -50,7 +50,7 @@ pub(super) struct Exchange<'a> {
 
 impl ActiveVisit<'_> {
     pub fn pause(&self, origin: &Url, robots: &Robots) -> Duration {
-        if planted!(self.session.worker.settings.mutant, CrawlDelayIgnored) {
+        if planted!("crawl-delay-ignored") {
             self.job.rules.pause(origin, &Robots::allow_all()).0
         } else {
             self.job.rules.pause(origin, robots).0
@@ -88,7 +88,7 @@ impl ActiveVisit<'_> {
         let session = self.session;
         let worker = &self.session.worker;
         let mut name = host_of(request.url.as_str()).to_owned();
-        if planted!(session.worker.settings.mutant, PacedByJob) {
+        if planted!("paced-by-job") {
             name += &self.job.id;
         }
         let mut running = session.running.subscribe();
@@ -113,7 +113,7 @@ impl ActiveVisit<'_> {
             return None;
         };
         // The HTTP client retries a request that hit a closed connection, so it needs the delay too.
-        if !pause.is_zero() && !planted!(session.worker.settings.mutant, PacedByJob) {
+        if !pause.is_zero() && !planted!("paced-by-job") {
             let _ =
                 Origin::of(&request.url).and_then(|origin| worker.client.set_gap(&origin, pause));
         }
@@ -166,7 +166,7 @@ impl ActiveVisit<'_> {
             _ => return false,
         };
         let retry_after = retry_after
-            .filter(|_| !planted!(self.session.worker.settings.mutant, RetryAfterIgnored))
+            .filter(|_| !planted!("crawl-retry-after-ignored"))
             .unwrap_or_default();
         turn.pause = turn.pause.max(retry_after.clamp(BACKOFF.0, BACKOFF.1));
         true

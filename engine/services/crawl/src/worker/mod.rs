@@ -23,9 +23,10 @@ mod robots;
 mod visit;
 
 pub use archive::Archives;
+pub use references::{imports, session_parameters};
 
 use crate::{
-    Chromium, Command, CrawlError, Crawls, Done, Index, Mutant, ServiceMutant,
+    Chromium, Command, CrawlError, Crawls, Done, Index,
     command::RobotsCopy,
     decode,
     frontier::{self, Entry, NEW, Queue},
@@ -91,8 +92,6 @@ pub struct WorkerSettings {
     pub archives: Archives,
     /// Receives the pages of jobs that specify a search index.
     pub index: Option<Arc<dyn Index>>,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 /// The kind of program that a worker runs in.
@@ -114,7 +113,6 @@ pub struct Worker {
     ids: Arc<Mutex<ChaCha8Rng>>,
     /// The number of visits in progress.
     visits: watch::Sender<usize>,
-    pub(crate) service_mutant: Option<ServiceMutant>,
 }
 
 /// The reason why a session has ended.
@@ -176,7 +174,6 @@ impl Worker {
             chromium: None,
             mode: Mode::Server,
             visits: watch::Sender::new(0),
-            service_mutant: None,
         })
     }
 
@@ -187,7 +184,6 @@ impl Worker {
     }
 
     /// Prepares the worker for the only job of a command, which writes its archive, if any, to this file.
-    #[doc(hidden)]
     #[must_use]
     pub fn standalone(mut self, archive: Option<PathBuf>) -> Worker {
         if let Some(file) = archive {
@@ -238,7 +234,7 @@ impl Worker {
             return Err(stopped());
         };
         let began = self.host.now();
-        let is_hasty = planted!(self.settings.mutant, TakeoverAtOnce);
+        let is_hasty = planted!("crawl-takeover-at-once");
         if must_wait && !is_hasty {
             self.host.sleep(TAKEOVER).await;
         }
@@ -362,7 +358,7 @@ impl Session {
     /// backwards.
     fn clock(&self) -> i64 {
         let host = &self.worker.host;
-        if planted!(self.worker.settings.mutant, WallClockSchedule) {
+        if planted!("wall-clock-schedule") {
             millis(host.unix_time())
         } else {
             self.start.clock + host.now().since(self.start.at).as_millis() as i64
@@ -383,7 +379,7 @@ impl Session {
                     Job::by_number(reader, number)
                 })
                 .await?;
-            if let Some(Job { told: info, .. }) = job {
+            if let Some(Job { info, .. }) = job {
                 tracing::info!(
                     job = info.id,
                     url = info.url,
@@ -401,7 +397,7 @@ impl Session {
     async fn pause(&self, job: &Running, reason: String) -> Result<(), Ended> {
         tracing::warn!(
             job = job.id,
-            why = reason,
+            reason,
             "crawl job paused; resume it with `engine crawl resume`"
         );
         let pause = Command::Pause {
@@ -540,12 +536,12 @@ impl Plan {
         let mut jobs = Job::running(reader)?;
         let mut urls = 0;
         jobs.sort_by_cached_key(|job| {
-            (-i64::from(job.told.priority), active_in(job.number).count())
+            (-i64::from(job.info.priority), active_in(job.number).count())
         });
         for job in jobs {
             let running = Running::of(reader, &job, known.remove(&job.number), mode)?;
             plan.jobs.insert(job.number, running.clone());
-            plan.may_end |= job.told.options.max_time.is_some()
+            plan.may_end |= job.info.options.max_time.is_some()
                 || frontier::next_after(reader, job.number, -1)?.is_none();
             if job.is_ending() {
                 continue;
@@ -617,7 +613,7 @@ impl Running {
         before: Option<Arc<Running>>,
         mode: Mode,
     ) -> Result<Arc<Running>, SqlError> {
-        let options = &job.told.options;
+        let options = &job.info.options;
         let memory = before.as_ref().map(|known| known.memory.clone());
         if let Some(before) = before.filter(|known| {
             known.roots == job.roots
@@ -630,8 +626,8 @@ impl Running {
         let rules = rules.map_err(|reason| unreadable(std::io::Error::other(reason)))?;
         Ok(Arc::new(Running {
             number: job.number,
-            id: job.told.id.clone(),
-            start: job.told.url.clone(),
+            id: job.info.id.clone(),
+            start: job.info.url.clone(),
             renders: job.renders(),
             reconciles: job.reconciles(),
             mode,

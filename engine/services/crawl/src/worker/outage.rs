@@ -9,7 +9,7 @@ use super::{
     recorder::Recorded,
 };
 use crate::{
-    ServiceMutant, SiteIndex,
+    SiteIndex,
     command::{Kind, Read, Report, Visit, Visited},
     decode,
     frontier::Entry,
@@ -88,8 +88,7 @@ impl OutageCheck<'_> {
         else {
             return Some(results);
         };
-        let mutant = self.visit.session.worker.service_mutant;
-        if planted!(mutant, ServiceMutant::OutageIgnored) || !self.is_outage(visited).await? {
+        if planted!("outage-ignored") || !self.is_outage(visited).await? {
             return Some(results);
         }
 
@@ -108,7 +107,7 @@ impl OutageCheck<'_> {
             reports: vec![Report::Visited(failure.into())],
             ..Recorded::default()
         };
-        if planted!(mutant, ServiceMutant::OutageArchived) {
+        if planted!("outage-archived") {
             replacement.warc = results.into_iter().flat_map(|page| page.warc).collect();
         }
         Some(vec![replacement])

@@ -54,8 +54,8 @@ pub(super) async fn run(session: &Session, running: &Running) -> Result<(), Ende
         else {
             return Ok(());
         };
-        let revisits = job.told.options.revisit.is_some();
-        let interval = if job.told.waiting == 0 {
+        let revisits = job.info.options.revisit.is_some();
+        let interval = if job.info.waiting == 0 {
             SETTLED_INTERVAL
         } else {
             GROWING_INTERVAL
@@ -122,7 +122,7 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         .as_ref()
         .and_then(|index| index.as_site_index());
     let index = index.ok_or(OutputError::SearchDisabled)?;
-    let name = job.told.options.index.as_deref().unwrap_or_default();
+    let name = job.info.options.index.as_deref().unwrap_or_default();
     let model = Definition::default().apply(index, name).await?;
     let pass = Pass {
         session,
@@ -184,7 +184,7 @@ async fn reconcile(session: &Session, job: &Job) -> Result<Vec<ExtendedCommand>,
         vec![ExtendedCommand::Indexed {
             job: job.number,
             version: job.version,
-            kept: retained,
+            retained,
         }]
     } else {
         missing.chunks(4 * CHUNK).map(refetch).collect()
@@ -284,7 +284,7 @@ impl Pass<'_> {
     /// this crawl is incomplete, returns their number and an example instead.
     async fn remove_vanished(&self, site: &Site) -> Result<Option<(u64, String)>, OutputError> {
         let job = self.job.clone();
-        let info = &self.job.told;
+        let info = &self.job.info;
         let rules = Rules::new(
             info.options.clone(),
             &self

@@ -4,7 +4,7 @@ use super::{
     Ended, LEASE, Running, Session, archive::Archive, error::OutputError, propose, stopped,
 };
 use crate::{
-    Command, DocumentChange, Index, ServiceMutant,
+    Command, DocumentChange, Index,
     command::{Note, Report, Results, Visit},
     index::Definition,
     job::Job,
@@ -90,7 +90,7 @@ pub(super) async fn run(
         if waiting.len() < SMALL {
             host.sleep(LINGER).await;
         }
-        if planted!(session.worker.service_mutant, ServiceMutant::RecorderPaused) {
+        if planted!("crawl-recorder-paused") {
             let mut running = session.running.subscribe();
             let _ = running.wait_for(|jobs| !jobs.is_empty()).await;
         }

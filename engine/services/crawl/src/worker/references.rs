@@ -21,7 +21,7 @@ const MIN_SESSION_BYTES: usize = 16;
 
 /// Returns the parameters that carry a session id in the links of a page that sets a cookie: all links agree on one
 /// long value, whereas the ids of content would differ.
-pub(super) fn session_parameters(page: &Page) -> Vec<String> {
+pub fn session_parameters(page: &Page) -> Vec<String> {
     let urls = page
         .links
         .iter()
@@ -50,7 +50,7 @@ pub(super) fn session_parameters(page: &Page) -> Vec<String> {
 
 /// Returns the URLs that a JavaScript module imports by a string literal. Bare names need an import map, and are
 /// skipped.
-pub(super) fn imports(script: &str) -> impl Iterator<Item = &str> {
+pub fn imports(script: &str) -> impl Iterator<Item = &str> {
     let keywords = script
         .match_indices("import")
         .chain(script.match_indices("from"));
@@ -110,33 +110,5 @@ impl Routes {
         let route = heading.map_or(fragment, |(route, _)| route);
         let is_route = route.starts_with(['/', '!']) && !route.trim_matches(['/', '!']).is_empty();
         (is_route && route.len() <= MAX_ROUTE_BYTES).then_some((url, route))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_literal_imports_are_found() {
-        let script = r#"import"./a.js";import{b}from'../b.js';export * from "/c.js";import( `./d.js` );
-            import e from "bare"; import("./f/" + name); import(`./g/${name}`); Array.from("/h"); reimport("./i")"#;
-        assert_eq!(
-            Vec::from_iter(imports(script)),
-            ["./a.js", "./d.js", "../b.js", "/c.js"]
-        );
-    }
-
-    #[test]
-    fn ids_that_vary_between_links_are_not_session_ids() {
-        let found = |ids: [&str; 2]| {
-            let html = ids
-                .map(|id| format!("<a href='/topic?t=1&sid={}'>", id.repeat(16)))
-                .concat();
-            let url = "http://forum.test/".parse().unwrap();
-            session_parameters(&holdfast_web::page::parse(&html, &url, &Default::default()))
-        };
-        assert_eq!(found(["a1", "a1"]), ["sid"]);
-        assert!(found(["a1", "b2"]).is_empty());
     }
 }

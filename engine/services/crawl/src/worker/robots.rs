@@ -7,7 +7,6 @@ use super::{
     recorder::Recorded,
 };
 use crate::{
-    Mutant,
     command::{Found, Kind, Note, Report, RobotsCopy, Trail},
     millis,
     rules::host_of,
@@ -195,9 +194,7 @@ async fn fetch(
                         (request, redirects) = (Request::get(target), redirects + 1);
                         continue;
                     }
-                    (StatusRule::DisallowAll, _)
-                        if !planted!(visit.session.worker.settings.mutant, RobotsErrorAllows) =>
-                    {
+                    (StatusRule::DisallowAll, _) if !planted!("crawl-robots-error-allows") => {
                         RobotsError::Status(status)
                     }
                     _ => return Some(Ok(Bytes::new())),

@@ -13,7 +13,7 @@ use super::{
     robots,
 };
 use crate::{
-    Mutant, Outcome,
+    Outcome,
     command::{Kind, Report, Visit},
     frontier::{Entry, Queue},
     millis,
@@ -192,7 +192,7 @@ impl ActiveVisit<'_> {
         );
         self.reschedule(outdated).await;
         all[0].reports.extend(slowed);
-        if planted!(self.session.worker.settings.mutant, PageBeforeLinks) {
+        if planted!("page-before-links") {
             self.record_now(all.pop().unwrap_or_default()).await;
         }
         for recorded in all {

@@ -169,7 +169,7 @@ pub struct Link {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Family {
     pub name: i64,
-    pub most: u32,
+    pub limit: u32,
     pub note: Note,
 }
 

@@ -10,7 +10,7 @@ use crate::{
     rules::origin,
     service::{end_if_done, saved},
 };
-use holdfast_tables::{Change, Fault, Schema, Service, Services, SqlError, params};
+use holdfast_tables::{ApplyError, Change, Schema, Services, SqlError, TableService, params};
 use serde::{Deserialize, Serialize};
 
 /// The name of the note on documents that an incomplete crawl did not remove.
@@ -18,7 +18,6 @@ const RETAINED_NOTE: &str = "index-kept";
 
 /// A command for [`ExtendedCrawls`]. New variants may only be appended.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ExtendedCommand {
     /// Applies a command that starts or resumes a job. From then on, the job reconciles its index. If it now follows other
     /// links, it reads its pages again.
@@ -42,7 +41,7 @@ pub enum ExtendedCommand {
         /// The job's version before its pages were read.
         version: u64,
         /// The number of documents that were neither found nor removed, and one of them.
-        kept: Option<(u64, String)>,
+        retained: Option<(u64, String)>,
     },
 }
 
@@ -50,10 +49,10 @@ pub enum ExtendedCommand {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExtendedCrawls(pub Crawls);
 
-impl Service for ExtendedCrawls {
+impl TableService for ExtendedCrawls {
     type Command = ExtendedCommand;
     type Outcome = Done;
-    type Refusal = CrawlError;
+    type Rejection = CrawlError;
 
     const SCHEMA: Schema = Schema {
         name: "crawl-extended",
@@ -65,7 +64,7 @@ impl Service for ExtendedCrawls {
         &self,
         change: &mut Change<'_>,
         command: ExtendedCommand,
-    ) -> Result<Done, Fault<CrawlError>> {
+    ) -> Result<Done, ApplyError<CrawlError>> {
         match command {
             ExtendedCommand::Run { command, renders } => {
                 let before = match &command {
@@ -79,7 +78,7 @@ impl Service for ExtendedCrawls {
                 };
                 let extension = job.extension.get_or_insert_default();
                 extension.renders = renders.unwrap_or(extension.renders);
-                let selection = |job: &Job| (job.told.options.selection(), job.renders());
+                let selection = |job: &Job| (job.info.options.selection(), job.renders());
                 if before.is_some_and(|before| selection(&before) != selection(&job)) {
                     job.reopening = Some(Reopening {
                         refetches: true,
@@ -98,14 +97,14 @@ impl Service for ExtendedCrawls {
             ExtendedCommand::Indexed {
                 job,
                 version,
-                kept: retained,
+                retained,
             } => {
                 if let Some(mut job) = running(change, job)? {
                     job.extension.get_or_insert_default().indexed = Some(version);
-                    job.told.notes.remove(RETAINED_NOTE);
+                    job.info.notes.remove(RETAINED_NOTE);
                     if let Some((count, example)) = retained {
                         let what = "indexed pages that were not found, but kept because the crawl is incomplete".to_owned();
-                        job.told.notes.insert(
+                        job.info.notes.insert(
                             RETAINED_NOTE.to_owned(),
                             Noted {
                                 what,
@@ -124,7 +123,7 @@ impl Service for ExtendedCrawls {
 }
 
 fn running(change: &Change<'_>, number: i64) -> Result<Option<Job>, SqlError> {
-    Ok(Job::by_number(**change, number)?.filter(|job| job.told.status == Status::Running))
+    Ok(Job::by_number(**change, number)?.filter(|job| job.info.status == Status::Running))
 }
 
 fn refetch(change: &Change<'_>, job: &Job, url: &str) -> Result<(), SqlError> {
@@ -159,7 +158,7 @@ impl Job {
     }
 
     pub fn reconciles(&self) -> bool {
-        self.extension.is_some() && self.told.options.index.is_some()
+        self.extension.is_some() && self.info.options.index.is_some()
     }
 
     pub fn is_index_stale(&self) -> bool {
@@ -177,7 +176,7 @@ impl Job {
             extension.is_ending = must_wait;
         }
         if must_wait {
-            self.told.waits = Some("the search index is being ranked and cleaned up".to_owned());
+            self.info.waits = Some("the search index is being ranked and cleaned up".to_owned());
         }
         must_wait
     }
@@ -185,7 +184,7 @@ impl Job {
     /// Lets a job fetch again. Its index is reconciled before it next ends.
     pub fn stop_ending(&mut self) {
         if let Some(extension) = &mut self.extension {
-            self.told.waits.take_if(|_| extension.is_ending);
+            self.info.waits.take_if(|_| extension.is_ending);
             (extension.is_ending, extension.indexed) = (false, None);
         }
     }

@@ -134,7 +134,6 @@ impl CrawlJob {
         }
     }
 
-    #[doc(hidden)]
     pub fn note(&mut self, note: Note, count: u64, example: &str) {
         let (name, description) = note.words();
         let noted = self.notes.entry(name.to_owned()).or_insert_with(|| Noted {
@@ -152,7 +151,8 @@ impl CrawlJob {
 pub struct Job {
     #[serde(skip)]
     pub number: i64,
-    pub told: CrawlJob,
+    #[serde(rename = "told")]
+    pub info: CrawlJob,
     /// The number of root URLs.
     pub roots: usize,
     /// The first root URL, after redirects.
@@ -220,7 +220,7 @@ impl Job {
         change
             .execute(
                 sql,
-                params![self.number, self.told.status == Status::Running, json],
+                params![self.number, self.info.status == Status::Running, json],
             )
             .map(drop)
     }
@@ -235,7 +235,7 @@ impl Job {
 
     /// Returns the number of new URLs that the budgets allow for a queue, given `in_flight` URLs in flight in other queues.
     pub fn remaining_budget(&self, queue: &Queue, in_flight: usize) -> usize {
-        let options = &self.told.options;
+        let options = &self.info.options;
         let of_job = (options.page_limit() - self.fetched - in_flight as i64).max(0);
         queue
             .remaining_budget(options.max_pages_per_host.map_or(0, i64::from))
@@ -252,7 +252,7 @@ impl Job {
 
 /// Reads a job by its id.
 pub fn find(reader: Reader<'_>, id: &str) -> Result<Option<CrawlJob>, SqlError> {
-    Ok(Job::by_id(reader, id)?.map(|job| job.told))
+    Ok(Job::by_id(reader, id)?.map(|job| job.info))
 }
 
 /// Reads the newest jobs whose ids come before `before`.
@@ -263,7 +263,7 @@ pub fn newest(
 ) -> Result<Vec<CrawlJob>, SqlError> {
     let sql = "SELECT number, job FROM crawl_crawls WHERE name < ?1 AND is_job = 1 ORDER BY name DESC LIMIT ?2";
     reader.all(sql, params![before.unwrap_or("~"), limit as i64], |row| {
-        Ok(Job::read(row)?.told)
+        Ok(Job::read(row)?.info)
     })
 }
 

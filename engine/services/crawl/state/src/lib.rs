@@ -1,14 +1,10 @@
 //! The tables of crawl jobs, their pages and the URL frontier, and the commands that change them.
-//!
-//! `holdfast-crawl` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
 
 pub mod command;
 pub mod extended;
 pub mod foreign;
 pub mod frontier;
 pub mod job;
-pub mod mutant;
 pub mod options;
 pub mod page;
 mod record;
@@ -17,7 +13,6 @@ pub mod service;
 
 use command::{Command, CrawlError, Done};
 use job::{CrawlJob, Noted, Status};
-use mutant::Mutant;
 use options::{Options, Scope};
 use page::Outcome;
 use service::Crawls;

@@ -30,7 +30,6 @@ impl From<Span> for String {
 
 impl Span {
     /// Returns the duration in milliseconds, rounded up and capped at one century.
-    #[doc(hidden)]
     pub fn millis(self) -> i64 {
         self.0.as_micros().div_ceil(1000).min(3_155_760_000_000) as i64
     }
@@ -141,7 +140,6 @@ pub struct Options {
 
 impl Options {
     /// Returns the options that decide which links of a page are followed, as JSON.
-    #[doc(hidden)]
     pub fn selection(&self) -> String {
         let selection = serde_json::json!([
             self.scope,

@@ -4,7 +4,7 @@
 //! distributes 85% of what it has received since the previous visit.
 
 use crate::{
-    Mutant, Outcome,
+    Outcome,
     command::{Found, Kind, Link, Note, Print, Report, Trail, Visit, Visited},
     date, encode,
     frontier::{DONE, Entry, NEW, QueueCache, SCHEDULED, SERIAL_BITS},
@@ -48,11 +48,10 @@ pub(crate) struct Recording<'a> {
     now: i64,
     discoveries: Vec<Discovery>,
     indexes: BTreeMap<String, usize>,
-    mutant: Option<Mutant>,
 }
 
 impl<'a> Recording<'a> {
-    pub fn new(change: &'a Change<'a>, job: Job, now: i64, mutant: Option<Mutant>) -> Self {
+    pub fn new(change: &'a Change<'a>, job: Job, now: i64) -> Self {
         let queues = QueueCache::new(job.number, now);
         Recording {
             change,
@@ -61,7 +60,6 @@ impl<'a> Recording<'a> {
             now,
             discoveries: Vec::new(),
             indexes: BTreeMap::new(),
-            mutant,
         }
     }
 
@@ -74,11 +72,11 @@ impl<'a> Recording<'a> {
                 count,
                 example,
             } => {
-                self.job.told.note(note, count, &example);
+                self.job.info.note(note, count, &example);
                 let is_of_rendering = note == Note::Scripted && self.job.renders();
                 if let Some(noted) = self
                     .job
-                    .told
+                    .info
                     .notes
                     .get_mut(note.words().0)
                     .filter(|_| is_of_rendering)
@@ -108,7 +106,7 @@ impl<'a> Recording<'a> {
 
     fn report_wait(&mut self, host: &str, cause: &str, pause: i64) {
         let until = date(millis(self.change.time()) + pause);
-        self.job.told.waits = Some(format!("{host} {cause}, and is not asked until {until}"));
+        self.job.info.waits = Some(format!("{host} {cause}, and is not asked until {until}"));
     }
 
     fn owe(&self, host: &str, pause: i64) -> Result<(), SqlError> {
@@ -172,7 +170,7 @@ impl<'a> Recording<'a> {
         let priority = match Kind::of(entry.kind.into()) {
             Kind::Root => 0,
             // A page reached by a longer path could lose links to the depth limit that the shorter path would allow.
-            _ if self.job.told.options.max_depth.is_some() => 1 + entry.depth,
+            _ if self.job.info.options.max_depth.is_some() => 1 + entry.depth,
             kind if kind.is_list() => 1,
             _ => 256 + entry.depth - steps,
         };
@@ -212,7 +210,7 @@ impl<'a> Recording<'a> {
                 .map(drop);
         }
         if let Some(note) = self.skip_reason(id, &link)? {
-            self.job.told.note(note, 1, &link.url);
+            self.job.info.note(note, 1, &link.url);
             return Ok(());
         }
         let mut entry = Entry {
@@ -225,7 +223,7 @@ impl<'a> Recording<'a> {
             ..Entry::default()
         };
         entry.rank = self.priority(&entry);
-        self.job.told.waiting += 1;
+        self.job.info.waiting += 1;
         self.queues
             .open(change, origin(&entry.url))?
             .insert(change, &entry)
@@ -233,20 +231,17 @@ impl<'a> Recording<'a> {
 
     /// Returns the reason, if any, for not adding a newly discovered URL to the frontier.
     fn skip_reason(&self, queue: i64, link: &Link) -> Result<Option<Note>, SqlError> {
-        let info = &self.job.told;
+        let info = &self.job.info;
         if info.waiting >= (info.options.page_limit() as u64 * WAITING.0).max(WAITING.1) {
             return Ok(Some(Note::FrontierFull));
         }
-        let Some(family) = link
-            .family
-            .filter(|_| !planted!(self.mutant, CalendarEndless))
-        else {
+        let Some(family) = link.family.filter(|_| !planted!("calendar-endless")) else {
             return Ok(None);
         };
         let sql = "INSERT INTO crawl_families VALUES (?1, ?2, 1) ON CONFLICT DO UPDATE SET members = members + 1 WHERE members < ?3";
         let counted = self
             .change
-            .execute(sql, params![queue, family.name, family.most])?;
+            .execute(sql, params![queue, family.name, family.limit])?;
         Ok((counted == 0).then_some(family.note))
     }
 
@@ -262,10 +257,10 @@ impl<'a> Recording<'a> {
                 !kind.is_list() && !matches!(visited.visit, Visit::Forbidden | Visit::Excluded);
             queue.fetched += i64::from(counts);
             self.job.fetched += i64::from(counts);
-            self.job.told.waiting -= 1;
+            self.job.info.waiting -= 1;
         }
         self.job.retrying -= i64::from(entry.attempts > 0);
-        self.job.told.updated_at = Some(date(visited.wall));
+        self.job.info.updated_at = Some(date(visited.wall));
         // Start URLs get fewer retries, so that a mistyped one is reported quickly.
         let is_down = matches!(visited.status, None | Some(429 | 502..=504)) && kind != Kind::Root;
         let retries = if is_down { RETRIES.1 } else { RETRIES.0 };
@@ -273,7 +268,7 @@ impl<'a> Recording<'a> {
         if !is_retried {
             let host = format!("{} ", host_of(&entry.url));
             self.job
-                .told
+                .info
                 .waits
                 .take_if(|waits| waits.starts_with(&host));
         }
@@ -296,7 +291,7 @@ impl<'a> Recording<'a> {
             entry.attempts = 0;
             if is_nothing {
                 self.job
-                    .told
+                    .info
                     .options
                     .revisit
                     .map(|span| span.millis() * MAX_INTERVAL_FACTOR)
@@ -318,7 +313,7 @@ impl<'a> Recording<'a> {
             ..Page::default()
         });
         let is_forgotten =
-            matches!(visited.visit, Visit::Unchanged) && planted!(self.mutant, UnchangedForgotten);
+            matches!(visited.visit, Visit::Unchanged) && planted!("unchanged-forgotten");
         let (queue, print) = match &visited.visit {
             Visit::Read(read) if before.is_none() => (visited.queue, read.print),
             _ => (visited.queue, None),
@@ -328,7 +323,7 @@ impl<'a> Recording<'a> {
         let has_changed = before
             .as_ref()
             .is_some_and(|before| before.changes != page.changes);
-        let shortest = self.job.told.options.revisit.map(|span| span.millis());
+        let shortest = self.job.info.options.revisit.map(|span| span.millis());
         page.interval = shortest.map_or(0, |shortest| {
             let next = if has_changed {
                 page.interval / 2
@@ -418,11 +413,11 @@ impl<'a> Recording<'a> {
                     page.modified_at = Some(reported.unwrap_or(visited.wall));
                     page.changes += 1;
                 }
-                self.job.told.bytes += read.bytes;
+                self.job.info.bytes += read.bytes;
                 entry.spent = visited.cash;
                 (page.media, page.bytes, page.content) = (read.media, read.bytes, read.content);
                 (page.validators, page.is_archived) =
-                    (read.validators, self.job.told.options.archive);
+                    (read.validators, self.job.info.options.archive);
                 page.title = read.facts.as_ref().and_then(|facts| facts.title.clone());
                 (success, None, Some(read.facts))
             }
@@ -432,7 +427,7 @@ impl<'a> Recording<'a> {
             page.validators = Default::default();
         }
         if kind == Kind::Root {
-            let reported = &mut self.job.told;
+            let reported = &mut self.job.info;
             // The reason is stored as text, so only this prefix identifies one from an earlier visit to this URL.
             let prefix = format!("{} cannot be read: ", entry.url);
             reported
@@ -454,7 +449,7 @@ impl<'a> Recording<'a> {
     }
 
     fn count(&mut self, url: &str, before: Option<&Page>, page: &Page) {
-        let info = &mut self.job.told;
+        let info = &mut self.job.info;
         for (outcome, step) in [
             (before.map(|page| page.outcome), -1),
             (Some(page.outcome), 1),

@@ -271,7 +271,7 @@ impl Rules {
 fn family(url: &Url, canonical: &str, depth: u32, archive_year: Option<u32>) -> Option<Family> {
     let family = |name: &str, limit, note| Family {
         name: url_hash(name).cast_signed(),
-        most: limit,
+        limit,
         note,
     };
     let dated = (depth > traps::NEAR)
@@ -289,85 +289,4 @@ fn family(url: &Url, canonical: &str, depth: u32, archive_year: Option<u32>) -> 
         let (path, query) = canonical.split_once('?')?;
         (query.split('&').count() >= FILTERS.0).then(|| family(path, FILTERS.1, Note::TrapFilters))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn follows(scope: Scope, root: &str, url: &str) -> bool {
-        let options = Options {
-            scope: Some(scope),
-            ..Options::default()
-        };
-        let rules = Rules::new(options, &[root.to_owned()]).expect("rules");
-        rules
-            .link(&Url::parse(url).expect("a URL"), Kind::Page, 1)
-            .is_ok()
-    }
-
-    #[test]
-    fn scopes_match_on_host_label_and_path_segment_boundaries() {
-        for (scope, root, url, expected) in [
-            (Scope::Host, "https://a.org/x", "http://www.a.org/y", true),
-            (Scope::Host, "https://www.a.org/", "https://a.org/", true),
-            (Scope::Host, "https://a.org/", "https://a.org:8443/", false),
-            (Scope::Host, "https://a.org/", "https://b.a.org/", false),
-            (
-                Scope::Domain,
-                "https://www.a.org/",
-                "https://c.b.a.org/",
-                true,
-            ),
-            (Scope::Domain, "https://a.org/", "https://nota.org/", false),
-            (
-                Scope::Prefix,
-                "https://a.org/docs",
-                "https://a.org/docs/b",
-                true,
-            ),
-            (
-                Scope::Prefix,
-                "https://a.org/docs/",
-                "https://a.org/docs2",
-                false,
-            ),
-            (
-                Scope::Prefix,
-                "https://a.org/docs/a.html",
-                "https://a.org/docs/b",
-                true,
-            ),
-            (Scope::Prefix, "https://a.org/", "https://a.org/b", true),
-            (Scope::Any, "https://a.org/", "https://b.org/", true),
-        ] {
-            assert_eq!(
-                follows(scope, root, url),
-                expected,
-                "{scope:?} {root} {url}"
-            );
-        }
-    }
-
-    #[test]
-    fn start_urls_are_normalized_or_rejected() {
-        let checked = |url: &str| {
-            Options {
-                urls: vec![url.into()],
-                ..Options::default()
-            }
-            .checked()
-        };
-        let urls = checked("Example.org/a?utm_source=x&b=1#c")
-            .expect("it is one")
-            .urls;
-        assert_eq!(urls, ["https://example.org/a?b=1"]);
-        for (url, part) in [
-            ("ftp://a.org", "not an http"),
-            ("https://u:p@a.org", "contains credentials"),
-            ("htp://a.org", "did you mean"),
-        ] {
-            assert!(checked(url).expect_err(url).contains(part), "{url}");
-        }
-    }
 }

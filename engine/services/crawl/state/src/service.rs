@@ -1,7 +1,7 @@
 //! Applies commands: the job lifecycle, and the choice of the active crawler.
 
 use crate::{
-    Command, CrawlError, CrawlJob, Done, Mutant, Options, Status,
+    Command, CrawlError, CrawlJob, Done, Options, Status,
     command::{Found, Kind, Link, Results, Trail},
     date, foreign,
     frontier::{self, BATCH_ROWS, DONE, Queue, SCHEDULED},
@@ -12,7 +12,7 @@ use crate::{
     unreadable,
 };
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Fault, Migration, Schema, Service, SqlError, params};
+use holdfast_tables::{ApplyError, Change, Migration, Schema, SqlError, TableService, params};
 use std::collections::BTreeMap;
 
 /// The maximum number of concurrently running jobs.
@@ -20,17 +20,14 @@ const RUNNING: usize = 100;
 
 /// The table service that holds the frontier and the jobs.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Crawls {
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
-}
+pub struct Crawls;
 
-type Applied = Result<Done, Fault<CrawlError>>;
+type Applied = Result<Done, ApplyError<CrawlError>>;
 
-impl Service for Crawls {
+impl TableService for Crawls {
     type Command = Command;
     type Outcome = Done;
-    type Refusal = CrawlError;
+    type Rejection = CrawlError;
 
     const SCHEMA: Schema = Schema {
         name: "crawl",
@@ -68,22 +65,22 @@ impl Service for Crawls {
     }
 }
 
-fn existing(change: &Change<'_>, id: &str) -> Result<Job, Fault<CrawlError>> {
-    Job::by_id(**change, id)?.ok_or_else(|| Fault::Refused(CrawlError::NoJob(id.to_owned())))
+fn existing(change: &Change<'_>, id: &str) -> Result<Job, ApplyError<CrawlError>> {
+    Job::by_id(**change, id)?.ok_or_else(|| ApplyError::Rejected(CrawlError::NoJob(id.to_owned())))
 }
 
 pub(crate) fn saved(change: &Change<'_>, job: &Job) -> Applied {
     job.save(change)?;
     Ok(Done::Job(
-        serde_json::to_string(&job.told).map_err(unreadable)?,
+        serde_json::to_string(&job.info).map_err(unreadable)?,
     ))
 }
 
-fn make_room(change: &Change<'_>) -> Result<(), Fault<CrawlError>> {
+fn make_room(change: &Change<'_>) -> Result<(), ApplyError<CrawlError>> {
     if Job::running(**change)?.len() < RUNNING {
         Ok(())
     } else {
-        Err(Fault::Refused(CrawlError::NotNow(format!(
+        Err(ApplyError::Rejected(CrawlError::NotNow(format!(
             "the limit of {RUNNING} running jobs is reached: pause or delete one"
         ))))
     }
@@ -106,7 +103,7 @@ impl Crawls {
         let job = Job {
             number: change.insert(sql, [&id])?,
             home: options.urls.concat(),
-            told: CrawlJob {
+            info: CrawlJob {
                 id,
                 url: options.urls.concat(),
                 priority: options.priority.unwrap_or_default(),
@@ -116,7 +113,7 @@ impl Crawls {
             },
             ..Job::default()
         };
-        let mut recording = Recording::new(change, job, 0, self.mutant);
+        let mut recording = Recording::new(change, job, 0);
         recording.found(Found {
             depth: 0,
             cash: 0,
@@ -128,25 +125,25 @@ impl Crawls {
 
     fn resume(&self, change: &Change<'_>, id: &str, options: Option<&str>) -> Applied {
         let mut job = existing(change, id)?;
-        let before = job.told.options.clone();
+        let before = job.info.options.clone();
         if let Some(options) = options {
             let options: Options = serde_json::from_str(options).map_err(unreadable)?;
-            job.told.priority = options.priority.unwrap_or_default();
-            job.told.options = Options {
+            job.info.priority = options.priority.unwrap_or_default();
+            job.info.options = Options {
                 urls: before.urls.clone(),
                 ..options
             };
         }
-        let has_ended = matches!(job.told.status, Status::Finished | Status::Failed);
+        let has_ended = matches!(job.info.status, Status::Finished | Status::Failed);
         let is_timed_out = before.max_time.is_some_and(|span| job.ran >= span.millis());
-        if job.is_spent && !is_timed_out && before == job.told.options {
-            let reason = job.told.reason.unwrap_or_default();
-            return Err(Fault::Refused(CrawlError::NotNow(format!(
+        if job.is_spent && !is_timed_out && before == job.info.options {
+            let reason = job.info.reason.unwrap_or_default();
+            return Err(ApplyError::Rejected(CrawlError::NotNow(format!(
                 "{reason}: raise the limit to resume"
             ))));
         }
         job.stop_ending();
-        if has_ended || before != job.told.options {
+        if has_ended || before != job.info.options {
             let unfinished = job.reopening.is_some_and(|earlier| earlier.refetches);
             let refetches = unfinished || (has_ended && !job.is_spent);
             job.reopening = Some(Reopening {
@@ -154,14 +151,14 @@ impl Crawls {
                 ..Reopening::default()
             });
         }
-        if job.told.status != Status::Running {
+        if job.info.status != Status::Running {
             make_room(change)?;
-            (job.told.status, job.told.reason, job.told.finished_at) =
+            (job.info.status, job.info.reason, job.info.finished_at) =
                 (Status::Running, None, None);
-            (job.ticked, job.is_spent, job.told.is_stuck) = (None, false, false);
+            (job.ticked, job.is_spent, job.info.is_stuck) = (None, false, false);
             job.ran = if has_ended { 0 } else { job.ran };
         }
-        if planted!(self.mutant, ResumeReseeds)
+        if planted!("resume-reseeds")
             && let Some(mut queue) = Queue::find(**change, job.number, origin(&job.home))?
             && let Some(entry) = queue
                 .entry(**change, &job.home)?
@@ -183,13 +180,13 @@ impl Crawls {
         } = results;
         let sql = "UPDATE crawl_state SET holder = ?2, clock = max(clock, ?3) WHERE epoch = ?1";
         if change.execute(sql, params![epoch, node.cast_signed(), clock])? == 0 {
-            return Err(Fault::Refused(CrawlError::Fenced));
+            return Err(ApplyError::Rejected(CrawlError::Fenced));
         }
-        let recording = |job: Job| (job.number, Recording::new(change, job, clock, self.mutant));
+        let recording = |job: Job| (job.number, Recording::new(change, job, clock));
         let mut all: BTreeMap<_, _> = Job::running(**change)?.into_iter().map(recording).collect();
         for (number, report) in reports {
             // Results that arrive after a job has stopped still count.
-            if !all.contains_key(&number) && !planted!(self.mutant, PauseDropsResults) {
+            if !all.contains_key(&number) && !planted!("pause-drops-results") {
                 all.extend(Job::by_number(**change, number)?.map(recording));
             }
             if let Some(recording) = all.get_mut(&number) {
@@ -201,7 +198,7 @@ impl Crawls {
             let lengths = archived.iter().filter(|(of, ..)| *of == number);
             job.archived
                 .extend(lengths.map(|(_, file, bytes)| (file.clone(), *bytes)));
-            if job.told.status == Status::Running {
+            if job.info.status == Status::Running {
                 let last = job
                     .ticked
                     .replace((epoch, clock))
@@ -217,14 +214,14 @@ impl Crawls {
 
 fn pause(change: &Change<'_>, id: &str, reason: Option<String>) -> Applied {
     let mut job = existing(change, id)?;
-    if let status @ (Status::Finished | Status::Failed) = job.told.status {
-        return Err(Fault::Refused(CrawlError::NotNow(format!(
+    if let status @ (Status::Finished | Status::Failed) = job.info.status {
+        return Err(ApplyError::Rejected(CrawlError::NotNow(format!(
             "the job has already {status}"
         ))));
     }
-    job.told.status = Status::Paused;
-    job.told.is_stuck |= reason.is_some();
-    job.told.reason = reason.or(job.told.reason);
+    job.info.status = Status::Paused;
+    job.info.is_stuck |= reason.is_some();
+    job.info.reason = reason.or(job.info.reason);
     saved(change, &job)
 }
 
@@ -245,8 +242,8 @@ fn begin(change: &Change<'_>, node: i64, wall: i64) -> Result<Done, SqlError> {
 }
 
 pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlError> {
-    let info = &job.told;
-    let options = &job.told.options;
+    let info = &job.info;
+    let options = &job.info.options;
     let is_over =
         job.reopening.is_none() && frontier::next_after(**change, job.number, -1)?.is_none();
     let has_all_pages = job.fetched >= options.page_limit();
@@ -276,7 +273,7 @@ pub(crate) fn end_if_done(change: &Change<'_>, job: &mut Job) -> Result<(), SqlE
     if job.wait_for_index() {
         return Ok(());
     }
-    let info = &mut job.told;
+    let info = &mut job.info;
     job.is_spent = budget.is_some();
     info.finished_at = Some(date(millis(change.time())));
     (info.status, info.waits) = (Status::Finished, None);

@@ -7,10 +7,11 @@ use holdfast_cli::{
     os::files::{files_within, is_directory, open_input},
     upload::about,
 };
+use holdfast_events as events;
+use holdfast_events::{Each, Kind, Options};
 use holdfast_experiment::{
     Admission, Aggregation, Aliases, Design, Exposed, Horizon, Report, TableOptions, analyse_sums,
     analyse_table,
-    events::{self, Each, Kind, Options},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -14,7 +14,8 @@ use holdfast_cli::{
     upload::{about, upload},
 };
 use holdfast_client::{Call, ClientError, Effect};
-use holdfast_experiment::{Design, Report, Sizing, events::Options};
+use holdfast_events::Options;
+use holdfast_experiment::{Design, Report, Sizing};
 use holdfast_experiments::api::{EVENTS_PATH, EXPOSURES_PATH, Taken};
 use holdfast_host::Host;
 use http::Method;
@@ -175,7 +176,9 @@ impl Experiments {
 
 fn design(file: &Path) -> Result<Design, Failure> {
     let bytes = read_input(file, MAX_PLAN_BYTES).map_err(|error| about(file, error))?;
-    Design::read(&holdfast_money::text::decode(&bytes)).map_err(|reason| about(file, reason))
+    let text = holdfast_text::decode(&bytes, holdfast_text::Charset::Detect)
+        .map_err(|error| about(file, error))?;
+    Design::read(&text).map_err(|error| about(file, error))
 }
 
 fn power(plan: &Path, connection: &Connection) -> Result<(), Failure> {
@@ -222,7 +225,7 @@ impl Files {
             let receipt: Taken = upload(host, connection, file, path, &parameters)
                 .await
                 .map_err(|failure| match failure {
-                    Failure::Client(error @ ClientError::Refused(_)) => about(file, error),
+                    Failure::Client(error @ ClientError::Rejected(_)) => about(file, error),
                     other => other,
                 })?;
             if connection.json {

@@ -1,7 +1,7 @@
 //! Assigns variants to units. Assignment is always a feature flag rule, run by the flag evaluator.
 
 use crate::{
-    Design, Mutant,
+    Design,
     design::{BUCKETS, buckets},
 };
 use holdfast_flags::{
@@ -47,9 +47,12 @@ impl Design {
     }
 
     fn salt(&self, factor: usize) -> String {
+        if planted!("salt-shared") {
+            return self.layer_salt();
+        }
+
         let salt = self.plan.salt.as_ref().unwrap_or(&self.plan.id);
         match self.factors[factor].name.as_str() {
-            _ if planted!(self.mutant, SaltShared) => self.layer_salt(),
             "" => format!("{salt}/"),
             name => format!("{salt}/{name}/"),
         }

@@ -4,14 +4,14 @@
 //! final report shows on which days a false positive is possible, and a daily report is computed only for those days.
 
 use crate::{
-    Design, Exposed, Horizon, Mutant, Report,
+    Design, Exposed, Horizon, Report,
     plan::Method,
     quantity::DAY,
     report::{Point, Status},
 };
 use holdfast_events::{Row, format_time};
 use holdfast_statistics::sample_ratio_p;
-use rand::{RngExt, Rng, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -319,32 +319,32 @@ impl Case {
     /// Simulates experiments, and returns how many have a false positive at any of their 14 daily looks.
     ///
     /// A sample ratio mismatch counts only in the case `split`, because that check has its own false positive rate.
-    pub fn false_alarms(&self, seed: u64, experiments: u32, mutant: Option<Mutant>) -> u32 {
-        self.simulate(seed, experiments, 1.0, mutant)
+    pub fn false_alarms(&self, seed: u64, experiments: u32) -> u32 {
+        self.simulate(seed, experiments, 1.0)
     }
 
     /// Simulates experiments in which the other arms' probabilities and values are 25 % higher, and returns how many show
     /// an effect. Returns `None` for a case that tests no improvement.
     pub fn detections(&self, seed: u64, experiments: u32) -> Option<u32> {
         let has_effect = !matches!(self.model, DataModel::Harmed | DataModel::Silent);
-        has_effect.then(|| self.simulate(seed, experiments, LIFT, None))
+        has_effect.then(|| self.simulate(seed, experiments, LIFT))
     }
 
-    fn simulate(&self, seed: u64, experiments: u32, lift: f64, mutant: Option<Mutant>) -> u32 {
-        let design = self.design(mutant);
+    fn simulate(&self, seed: u64, experiments: u32, lift: f64) -> u32 {
+        let design = self.design();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let alarms = (0..experiments)
             .filter(|_| self.ever_alarms(&design, &Rows::draw(&design, self, lift, &mut rng)));
         alarms.count() as u32
     }
 
-    fn design(&self, mutant: Option<Mutant>) -> Arc<Design> {
+    fn design(&self) -> Arc<Design> {
         let ([arms, method, metrics], units) = (self.plan, self.units);
         let plan = format!(
             r#"{{"id": "calibration", "window": "1d", "duration": "{DAYS}d", "units": {units}, {arms}, {method}, "metrics": [{metrics}]}}"#
         );
         let mut design = Design::read(&plan).expect("the plan of a case is right");
-        (design.start, design.mutant) = (Some(0), mutant);
+        design.start = Some(0);
         Arc::new(design)
     }
 
@@ -395,38 +395,35 @@ fn is_apart(design: &Design, last: &Report, day: i64) -> bool {
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn fast_path_finds_the_same_alarms_as_daily_reports() {
-        let mut rng = ChaCha8Rng::seed_from_u64(1);
-        for case in CASES {
-            // A high alpha and a tilted split make alarms common.
-            let mut design = Arc::unwrap_or_clone(case.design(None));
-            design.plan.alpha.0 = 0.3;
-            let design = Arc::new(design);
-            for _ in 0..25 {
-                let mut rows = Rows::draw(&design, case, 1.0, &mut rng);
-                if case.alarm == Alarm::Split {
-                    rows.population[..80]
-                        .iter_mut()
-                        .for_each(|subject| subject.arm = 0);
-                }
-                let daily: Vec<Report> =
-                    INTERIM_DAYS.map(|day| rows.report(&design, day)).collect();
-                let expected = daily.iter().any(|report| case.alarms(report));
-                assert_eq!(case.ever_alarms(&design, &rows), expected, "{}", case.name);
-                // Finding an undeclared change stratifies the earlier looks too, so these cases check every day.
-                if case.ramp.is_some() && case.plan[0] != DECLARED {
-                    continue;
-                }
-                let all = &daily[daily.len() - 1].metrics[0].comparisons[0].looks;
-                for report in &daily {
-                    let known = &report.metrics[0].comparisons[0].looks;
-                    assert!(all.starts_with(known), "{}: a look changed", case.name);
-                }
+/// Compares the shortcut that the simulations take with a full report for each day, in every case.
+///
+/// # Panics
+/// Panics if they find different alarms.
+pub fn check_fast_path() {
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
+    for case in CASES {
+        // A high alpha and a tilted split make alarms common.
+        let mut design = Arc::unwrap_or_clone(case.design());
+        design.plan.alpha.0 = 0.3;
+        let design = Arc::new(design);
+        for _ in 0..25 {
+            let mut rows = Rows::draw(&design, case, 1.0, &mut rng);
+            if case.alarm == Alarm::Split {
+                rows.population[..80]
+                    .iter_mut()
+                    .for_each(|subject| subject.arm = 0);
+            }
+            let daily: Vec<Report> = INTERIM_DAYS.map(|day| rows.report(&design, day)).collect();
+            let expected = daily.iter().any(|report| case.alarms(report));
+            assert_eq!(case.ever_alarms(&design, &rows), expected, "{}", case.name);
+            // Finding an undeclared change stratifies the earlier looks too, so these cases check every day.
+            if case.ramp.is_some() && case.plan[0] != DECLARED {
+                continue;
+            }
+            let all = &daily[daily.len() - 1].metrics[0].comparisons[0].looks;
+            for report in &daily {
+                let known = &report.metrics[0].comparisons[0].looks;
+                assert!(all.starts_with(known), "{}: a look changed", case.name);
             }
         }
     }

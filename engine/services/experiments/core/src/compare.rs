@@ -1,7 +1,7 @@
 //! Compares the arms of a metric using the plan's method, and corrects for multiple comparisons.
 
 use crate::{
-    Design, Join, Mutant, Sizing,
+    Design, Join, Sizing,
     contrast::{Contrast, contrasts, family},
     design::MIN_UNITS,
     plan::{Correction, Method, Metric, Role},
@@ -189,7 +189,7 @@ impl Analyzer<'_> {
         steps.dedup_by_key(|(look, _)| look.units());
         let bounds = (self.method == Method::GroupSequential).then(|| self.bounds(&steps));
         let test = |look: &Look, difference: &Difference| match self.method {
-            Method::Sequential if !planted!(self.design.mutant, Peeking) => self.sequence(
+            Method::Sequential if !planted!("peeking") => self.sequence(
                 look,
                 difference,
                 if is_guardrail { self.divided } else { alpha },

@@ -1,11 +1,11 @@
 //! Validates a plan, and derives its arms and the per-unit measures.
 
 use crate::{
-    Assignment, Mutant, Plan, Sizing, Timeline,
+    Assignment, Plan, Sizing, Timeline,
     error::{ArmError, PlanError},
-    extension::{Extension, Source},
     plan::{Factor, Kind, Method, Metric, Role, Term},
     quantity::DAY,
+    rollout::Source,
 };
 use std::collections::BTreeSet;
 
@@ -27,8 +27,6 @@ pub struct Design {
     pub plan: Plan,
     /// The time from which exposures count, in microseconds since the Unix epoch. If `None`, all exposures count.
     pub start: Option<i64>,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
     /// A plan with `variants` has one unnamed factor.
     pub(crate) factors: Vec<Factor>,
     pub(crate) arms: Vec<Arm>,
@@ -36,7 +34,6 @@ pub struct Design {
     /// The source of each event.
     pub(crate) sources: Vec<Source>,
     pub(crate) measures: Vec<Measure>,
-    pub(crate) extension: Extension,
     pub(crate) timeline: Option<Timeline>,
     /// For each metric of a table with one row per unit, the measure that marks the units without a value. Otherwise empty.
     pub(crate) omissions: Vec<usize>,
@@ -242,7 +239,7 @@ fn check_metric(plan: &Plan, metric: &Metric) -> Result<(), PlanError> {
     )?;
     let may_cap = |cap: f64| cap > 0.0 && matches!(kind, Kind::Mean | Kind::Count);
     check(
-        metric.cap.is_none_or(may_cap),
+        metric.fixed_cap().is_none_or(may_cap),
         "`cap` must be above 0, and applies only to a mean or a count",
     )?;
     match metric.role {
@@ -334,11 +331,7 @@ impl Design {
     ///
     /// # Errors
     /// Returns the invalid field and the reason.
-    pub fn read(text: &str) -> Result<Design, String> {
-        Design::parse(text).map_err(|error| error.to_string())
-    }
-
-    pub(crate) fn parse(text: &str) -> Result<Design, PlanError> {
+    pub fn read(text: &str) -> Result<Design, PlanError> {
         require(
             text.len() <= MAX_BYTES,
             "the plan",
@@ -346,24 +339,17 @@ impl Design {
         )?;
         let json = holdfast_flags::to_json(text).map_err(PlanError::Syntax)?;
         let json = json.trim_start_matches('\u{feff}');
-        if let Some((plan, extension)) = Extension::split(json)? {
-            return Design::extended(plan, extension);
-        }
         let mut reader = serde_json::Deserializer::from_str(json);
         let plan = serde_path_to_error::deserialize(&mut reader)?;
         reader.end()?;
-        Design::extended(plan, Extension::default())
+        Design::new(plan)
     }
 
     /// Validates a plan.
     ///
     /// # Errors
     /// Returns the invalid field and the reason.
-    pub fn new(plan: Plan) -> Result<Design, String> {
-        Design::extended(plan, Extension::default()).map_err(|error| error.to_string())
-    }
-
-    fn extended(plan: Plan, extension: Extension) -> Result<Design, PlanError> {
+    pub fn new(plan: Plan) -> Result<Design, PlanError> {
         check_settings(&plan)?;
         let factors = factors(&plan)?;
         let start = plan
@@ -374,13 +360,11 @@ impl Design {
             start: start
                 .transpose()
                 .map_err(|reason| PlanError::field("start", reason))?,
-            mutant: None,
             arms: arms(&factors),
             factors,
             events: Vec::new(),
             sources: Vec::new(),
             measures: Vec::new(),
-            extension,
             timeline: None,
             omissions: Vec::new(),
             inputs: Vec::new(),
@@ -394,12 +378,9 @@ impl Design {
             .events
             .iter()
             .try_for_each(|event| check_names([event], "event"))?;
-        let sources = design
-            .events
-            .iter()
-            .map(|name| design.extension.source(name));
+        let sources = design.events.iter().map(|name| design.plan.source(name));
         design.sources = sources.collect::<Result<_, _>>()?;
-        design.extension.check(&design)?;
+        design.plan.check(&design)?;
         let is_sized = Sizing::of(&design)
             .map_err(PlanError::Invalid)?
             .units

@@ -5,7 +5,7 @@
 //! always visited in hash order.
 
 use crate::{
-    Aliases, Design, Mutant,
+    Aliases, Design,
     design::{Fold, Measure},
     phases::Phases,
     quality::{Quality, midnights},
@@ -238,12 +238,12 @@ impl Exposed {
                 });
                 (first.cluster, again.cluster) = (earlier.cluster, earlier.cluster);
             }
-            if is_same && !planted!(design.mutant, ArrivalDecides) {
+            if is_same && !planted!("arrival-decides") {
                 first.time = first.time.min(again.time);
             }
             if is_same
                 && (again.arm, again.cluster) != (first.arm, first.cluster)
-                && !planted!(design.mutant, MixedKept)
+                && !planted!("mixed-units-kept")
             {
                 first.arm = MIXED;
             }
@@ -316,7 +316,7 @@ impl Exposed {
                 .plan
                 .metrics
                 .iter()
-                .map(|metric| metric.cap)
+                .map(|metric| metric.fixed_cap())
                 .collect(),
             timestamps: Timestamps::of(&design),
             horizon: self.horizon,
@@ -326,7 +326,6 @@ impl Exposed {
             values: vec![Vec::new(); design.measures.len()],
             pass: 0..units.len() as u32,
             is_first_pass: true,
-            mutant: None,
             waiting: Vec::new(),
             buffered: Vec::new(),
             max_buffered: MAX_BUFFERED_BYTES / size_of::<BufferedEvent>(),
@@ -375,14 +374,6 @@ struct BufferedEvent {
     value: f64,
 }
 
-/// A planted bug in the join.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum JoinMutant {
-    /// Values are summed as floating-point numbers, in the order in which they were read.
-    FloatSums,
-}
-
 /// The second step of an analysis, which reads the events in one or more passes.
 pub struct Join {
     pub(crate) design: Arc<Design>,
@@ -420,8 +411,6 @@ pub struct Join {
     max_buffered: usize,
     pass: std::ops::Range<u32>,
     is_first_pass: bool,
-    #[doc(hidden)]
-    pub mutant: Option<JoinMutant>,
 }
 
 impl Join {
@@ -485,9 +474,7 @@ impl Join {
 
     fn take_as(&mut self, event: usize, row: &Row<'_>, attributes: &Attributes<'_>) {
         self.tally.events[event][0] += u64::from(self.is_first_pass);
-        let id = row
-            .id
-            .filter(|_| !planted!(self.design.mutant, RepeatsCounted));
+        let id = row.id.filter(|_| !planted!("repeated-events-counted"));
         if !self.is_first_pass && id.is_none() {
             return;
         }
@@ -586,7 +573,7 @@ impl Join {
         let since = buffered
             .time
             .saturating_sub(self.units[buffered.unit as usize].time);
-        let to = measure.to + i64::from(planted!(self.design.mutant, WindowEndIncluded));
+        let to = measure.to + i64::from(planted!("window-end-included"));
         let is_known = self.horizon.time().is_none_or(|end| buffered.time < end);
         measure.event == usize::from(buffered.event)
             && (measure.from..to).contains(&since)
@@ -633,7 +620,7 @@ impl Join {
                     let integer = buffered.value as i64;
                     let parts = ((buffered.value - integer as f64) * SCALE
                         + 0.5_f64.copysign(buffered.value)) as i64;
-                    let sum = if planted!(self.mutant, JoinMutant::FloatSums) {
+                    let sum = if planted!("float-sums") {
                         ((sum_in(words) as f64 / SCALE + buffered.value) * SCALE) as i128
                     } else {
                         sum_in(words) + i128::from(integer) * SCALE as i128 + i128::from(parts)
@@ -647,7 +634,6 @@ impl Join {
     }
 
     /// Returns the design, whose pre-exposure periods may have been moved by the end of a pass.
-    #[doc(hidden)]
     pub fn design(&self) -> &Design {
         &self.design
     }
@@ -691,7 +677,7 @@ impl Join {
 
         let mut buffered = std::mem::take(&mut self.buffered);
         let identity = |event: &BufferedEvent| (event.unit, event.event, event.id);
-        if planted!(self.mutant, JoinMutant::FloatSums) {
+        if planted!("float-sums") {
             let read = Vec::from_iter(buffered.iter().map(identity));
             buffered.sort_by_cached_key(|event| read.iter().position(|id| *id == identity(event)));
         } else {

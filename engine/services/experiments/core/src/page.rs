@@ -4,9 +4,10 @@ use crate::{
     Report,
     format::{count, number, percent, signed},
     plan::{Correction, Direction, Method, Role},
-    report::{Comparison, Decision, MetricResult, Point, Status, Test},
+    report::{Comparison, Decision, MetricResult, Point, Status},
 };
 use askama::Template;
+use holdfast_statistics::Test;
 
 const STYLE: &str = include_str!("page.css");
 

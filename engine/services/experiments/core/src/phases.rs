@@ -20,7 +20,6 @@ const MAX_LISTED: usize = 8;
 
 /// The ramps and pauses of an experiment on a cluster. Times are microseconds since the Unix epoch.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Timeline {
     /// The times at which the traffic was raised, each with the new share.
     pub ramps: Vec<(i64, f64)>,
@@ -37,12 +36,12 @@ impl Design {
     /// Replaces the traffic, and drops the ramp, which could no longer follow it.
     pub fn set_traffic(&mut self, traffic: Share) {
         self.plan.traffic = traffic;
-        self.extension.ramp.clear();
+        self.plan.ramp.clear();
     }
 
     /// Returns the planned raises of the traffic, each with its time, for an experiment that began at `origin`.
     pub fn schedule(&self, origin: i64) -> Vec<(i64, f64)> {
-        let phases = self.extension.ramp.iter();
+        let phases = self.plan.ramp.iter();
         phases
             .filter_map(|phase| Some((phase.start(&self.plan, origin).ok()?, phase.traffic?.0)))
             .collect()
@@ -50,7 +49,7 @@ impl Design {
 
     /// Returns the traffic of the last planned phase.
     pub(crate) fn final_traffic(&self) -> Share {
-        self.extension
+        self.plan
             .ramp
             .iter()
             .rev()
@@ -65,7 +64,7 @@ impl Design {
 
     /// Returns the planned share of each arm from each time on.
     fn shares(&self, origin: i64) -> Vec<(i64, Vec<f64>)> {
-        let changed = self.extension.ramp.iter().filter_map(|phase| {
+        let changed = self.plan.ramp.iter().filter_map(|phase| {
             let weights = phase.weights.as_ref()?;
             let shares = self
                 .variants()

@@ -4,6 +4,7 @@ use crate::{Share, Span};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// The plan of an experiment. It cannot change once the experiment has started.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -98,6 +99,78 @@ pub struct Plan {
     /// The options for reading files without a server.
     #[serde(default, skip_serializing_if = "is_default")]
     pub files: holdfast_events::Options,
+    /// The phases after the first, which has the plan's `traffic` and weights.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub ramp: Vec<Phase>,
+    /// The attributes of exposures by which primary metrics are broken down.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub segments: Vec<String>,
+    /// Events that are derived from others, or from a query.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    pub events: BTreeMap<String, DerivedEvent>,
+}
+
+impl Plan {
+    /// Returns the plan as an experiment's `plan` field and its schema have it: without `ramp`, `segments`, `events` and
+    /// percentile caps, which clients of version 32 reject there.
+    pub fn abridged(mut self) -> Plan {
+        self.ramp.clear();
+        self.segments.clear();
+        self.events.clear();
+        for metric in &mut self.metrics {
+            metric.cap = metric.fixed_cap().map(Cap::Value);
+        }
+        self
+    }
+}
+
+/// A phase of a ramp.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Phase {
+    /// The beginning, relative to the start of the experiment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<Span>,
+    /// The beginning, as a time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+    /// The fraction of all units that are enrolled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<Share>,
+    /// The weights of the variants, in an experiment that another system ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weights: Option<BTreeMap<String, f64>>,
+}
+
+/// An event that is derived from another, or from a query.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DerivedEvent {
+    /// The event to filter. Defaults to the name of the derived event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub event: Option<String>,
+    /// The JSONLogic condition that its rows must meet.
+    #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
+    pub condition: Option<Value>,
+    /// The query that returns the rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql: Option<String>,
+}
+
+/// The maximum that one unit can contribute to a metric.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "expected a number, or a percentile such as \"99%\""
+)]
+pub enum Cap {
+    /// A fixed value.
+    Value(f64),
+    /// A percentile of the units' values, as written: `99%` or `p99`.
+    Percentile(String),
 }
 
 fn share<const PERCENT: u8>() -> Share {
@@ -270,7 +343,8 @@ pub struct Metric {
     pub cuped: Option<Span>,
     /// The maximum that one unit can contribute to a mean or a count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cap: Option<f64>,
+    #[schemars(with = "Option<f64>")]
+    pub cap: Option<Cap>,
     /// The metric's role in the decision.
     #[serde(default)]
     pub role: Role,
@@ -378,6 +452,14 @@ pub enum Direction {
 }
 
 impl Metric {
+    /// Returns the cap, unless it is a percentile.
+    pub fn fixed_cap(&self) -> Option<f64> {
+        match self.cap {
+            Some(Cap::Value(cap)) => Some(cap),
+            Some(Cap::Percentile(_)) | None => None,
+        }
+    }
+
     /// Returns the test used for this metric. A guardrail is monitored continuously.
     pub(crate) fn method(&self, plan: &Plan) -> Method {
         match self.role {

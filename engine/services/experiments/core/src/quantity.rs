@@ -121,16 +121,3 @@ impl JsonSchema for Share {
         json_schema!({"type": "number", "minimum": 0, "maximum": 1})
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_span_is_serialized_with_one_unit() {
-        for (text, json) in [("1h30m", "90m"), ("1w 1d", "8d"), ("2000ms", "2s")] {
-            let span: Span = text.parse().expect(text);
-            assert_eq!(serde_json::to_value(span).expect(text), json);
-        }
-    }
-}

@@ -4,7 +4,7 @@ use crate::{
     Sizing,
     plan::{Correction, Direction, Kind, Method, Role},
 };
-pub use holdfast_statistics::{Posterior, Test};
+use holdfast_statistics::{Posterior, Test};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

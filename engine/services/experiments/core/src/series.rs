@@ -1,7 +1,7 @@
 //! The estimates of a metric for each arm at each look (interim analysis).
 
 use crate::{
-    Horizon, Join, Mutant,
+    Horizon, Join,
     join::Unit,
     plan::{Kind, Metric},
     ratio::Sums,
@@ -188,7 +188,7 @@ impl Join {
     pub(crate) fn cap(&self, index: usize) -> Option<f64> {
         let metric = &self.design.plan.metrics[index];
         let Some(share) = self.design.percentile_cap(index) else {
-            return metric.cap;
+            return metric.fixed_cap();
         };
 
         let window = self.design.window(metric);
@@ -214,7 +214,7 @@ impl Reading<'_> {
     /// Returns the first step that includes a unit.
     fn step(&self, unit: &Unit) -> usize {
         let over = unit.time
-            + if planted!(self.join.design.mutant, OpenWindowsCounted) {
+            + if planted!("open-windows-counted") {
                 1
             } else {
                 self.window
@@ -250,10 +250,7 @@ impl Reading<'_> {
         let mut estimate = weighted
             .as_ref()
             .map_or_else(|| moments.ratio(), Weighted::ratio);
-        if let Some(estimate) = estimate
-            .as_mut()
-            .filter(|_| planted!(self.join.design.mutant, EventsAsUnits))
-        {
+        if let Some(estimate) = estimate.as_mut().filter(|_| planted!("events-as-units")) {
             estimate.variance /= moments.x().mean().max(1.0);
         }
         let below = moments.x().mean();

@@ -5,10 +5,8 @@ use crate::{
     cells::{quote, shorten},
     zones::HeaderZone,
 };
-use holdfast_money::{
-    table::{Currencies, split_brackets},
-    text::{Vocabulary, key},
-};
+use holdfast_money::table::{Currencies, split_brackets};
+use holdfast_text::{Vocabulary, key};
 use std::sync::LazyLock;
 
 /// The key under which PostHog has an object, which some of its exports write as JSON text.

@@ -41,7 +41,7 @@ mod zones;
 pub use attributes::Attributes;
 pub use options::{Dates, Decimal, OnError, Options};
 
-use holdfast_tabular::{Ending, Window};
+use holdfast_text::{Ending, Window};
 use rows::{Rows, Scanner, Survey};
 use std::{
     fmt,
@@ -170,7 +170,6 @@ pub type Each<'a> = dyn FnMut(&Row<'_>, &Attributes<'_>) -> Result<(), String> +
 
 /// The columns of a table that a file of exposures would use.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "each is named after its field")]
 pub struct ExposureColumns {
     pub time: Option<usize>,
@@ -235,8 +234,13 @@ fn scan<S: Scanner>(
     loop {
         let used = scanner.scan(input.text(), input.ending(), &mut rows)?;
         if input.ending() == Ending::Final {
-            let note = "Bytes that are not valid UTF-8 are decoded as Windows-1252.";
-            return rows.finish(input.has_windows_1252().then_some(note));
+            let note = input.guessed_encoding().map(|encoding| {
+                format!(
+                    "The file is not UTF-8, and is decoded as {}.",
+                    encoding.name()
+                )
+            });
+            return rows.finish(note.as_deref());
         }
         input.consume(used);
         input.fill().map_err(unreadable)?;

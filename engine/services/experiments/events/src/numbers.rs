@@ -5,7 +5,8 @@ use crate::{
     cells::{is_missing, quote},
     evidence::{Conflict, Evidence},
 };
-use holdfast_money::table::{Currencies, Figure, Mark};
+use holdfast_money::table::{Currencies, Figure};
+use holdfast_tabular::Mark;
 
 const TRUE: [&str; 5] = ["true", "yes", "wahr", "vrai", "verdadero"];
 const FALSE: [&str; 5] = ["false", "no", "falsch", "faux", "falso"];

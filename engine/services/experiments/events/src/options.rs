@@ -93,7 +93,8 @@ pub enum Decimal {
 pub enum OnError {
     /// Stops with an error at the first invalid row.
     #[default]
-    Refuse,
+    #[serde(rename = "refuse")]
+    Reject,
     /// Skips and counts invalid rows.
     Skip,
 }

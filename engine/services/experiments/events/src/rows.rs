@@ -7,7 +7,8 @@ use crate::{
     numbers::{self, Numbers},
     times::Times,
 };
-use holdfast_tabular::{Ending, Mark};
+use holdfast_tabular::Mark;
+use holdfast_text::Ending;
 use std::fmt::Display;
 
 /// The name of an exposure in Segment's specification. Its product events have a `variant` too, such as a colour.
@@ -227,7 +228,7 @@ impl<'a> Rows<'a> {
     fn missing(&self, record: &Record<'_>, field: Field) -> Fault {
         let word = field.word(record.layout.kind);
         let remedy = match self.on_error {
-            OnError::Refuse => ": set `on_error` to `skip` to skip such rows",
+            OnError::Reject => ": set `on_error` to `skip` to skip such rows",
             OnError::Skip => "",
         };
         let advice = match record.layout.column(field) {
@@ -283,7 +284,7 @@ impl Sink for Rows<'_> {
     }
 
     fn reject(&mut self, fault: Fault) -> Result<(), Fault> {
-        if self.on_error == OnError::Refuse {
+        if self.on_error == OnError::Reject {
             return Err(fault);
         }
         self.summary.skipped += 1;

@@ -16,7 +16,7 @@ use crate::ExperimentsHandle;
 use holdfast_api::{
     Parts, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
-    table::{Path, Service, joined},
+    table::{Path, Routes, joined},
     typed_paths,
 };
 use plans::{ApplyDraft, ShipOnRules, StartOnRules};
@@ -25,7 +25,7 @@ use rollout::{GetRollout, Ramp};
 holdfast_api::export_service!(DEFINITION);
 
 /// The node registers the service's tables itself, because it connects them to the flags.
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "experiments",
     about: "A/B tests and factorial experiments: plans, exposures, events and reports.",
     paths: &joined::<{ uploads::PATHS.len() + TYPED.len() }>(uploads::PATHS, TYPED),

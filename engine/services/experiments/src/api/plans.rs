@@ -25,8 +25,6 @@ const FLAGS: Scope = Scope::new("flags:write");
 /// The additional scope required to see the rules of an experiment's flags.
 const FLAG_READS: Scope = Scope::new("flags:read");
 const LOCAL_SDKS: &str = "Unleash and GrowthBook SDKs that evaluate locally keep the flag's own rules for all users; see `engine flags clients`.\n";
-/// The data version that added percentile caps.
-const PERCENTILE_CAPS_SINCE: u32 = 29;
 const PAGE: usize = 100;
 const MAX_REASON_BYTES: usize = 1_000;
 
@@ -255,7 +253,8 @@ async fn save(
     context: &RequestContext<'_>,
     request: ApplyRequest,
 ) -> Result<(Design, (Experiment, bool)), Problem> {
-    let design = Design::read(&request.plan.0).map_err(Problem::bad_request)?;
+    let design =
+        Design::read(&request.plan.0).map_err(|error| Problem::bad_request(error.to_string()))?;
     if ["events", "exposures"].contains(&design.plan.id.as_str()) {
         return Err(Problem::bad_request(
             "id: `events` and `exposures` are reserved, because they are used in API paths",
@@ -273,18 +272,9 @@ async fn save(
             .check_queries(&design)
             .await?;
     }
-    if design.is_extended() {
-        let version = if design.has_percentile_caps() {
-            PERCENTILE_CAPS_SINCE
-        } else {
-            ramps::SINCE
-        };
-        let required = context.backend.tables.require(version).await;
-        required.map_err(|error| context.backend.not_applied(error))?;
-    }
     let plan = design.definition();
     // With its defaults filled in, the plan may exceed the size limit.
-    Design::read(&plan).map_err(Problem::bad_request)?;
+    Design::read(&plan).map_err(|error| Problem::bad_request(error.to_string()))?;
     let author = context.identity.actor.to_string();
     let saved = propose(context, design.plan.id.clone(), Order::Put { plan, author }).await?;
     Ok((design, saved))
@@ -310,7 +300,7 @@ async fn begin(
     let handle = experiments_handle(context.parts);
     let record = lookup::record(context.backend, &id).await?;
     handle.store()?;
-    let design = record.design(handle.mutant)?;
+    let design = record.design()?;
     let running = context
         .backend
         .read_tables(Consistency::Stale, Record::running);
@@ -330,7 +320,7 @@ async fn begin(
 
     let order = Order::Start {
         plan: record.plan,
-        place: allocation,
+        allocation,
         flags,
     };
     let started = propose(context, id, order).await?;

@@ -107,7 +107,7 @@ async fn assign(ctx: RequestContext<'_>, request: AssignRequest) -> HandlerResul
 
     let assigner = Assignment {
         design: &design,
-        first_slot: record.place.first_slot,
+        first_slot: record.allocation.first_slot,
     }
     .assigner();
     let assigned = assigner

@@ -8,7 +8,8 @@ use crate::{Ramps, Refresh, lookup, record::Record};
 use holdfast_api::{
     HandlerResult, Problem, RequestContext, TypedResponse, operations, table::Operation,
 };
-use holdfast_experiment::{Share, events::format_time, plan::Role};
+use holdfast_events::format_time;
+use holdfast_experiment::{Share, plan::Role};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -14,7 +14,7 @@ use holdfast_api::{
         ParameterLocation, Path, Reply, RequestBody,
     },
 };
-use holdfast_experiment::events::{Fault, Options, Summary};
+use holdfast_events::{Fault, Options, Summary};
 use holdfast_tabular::help;
 use http::{Method, Response};
 use schemars::JsonSchema;
@@ -82,7 +82,7 @@ const EXPOSURES: Operation = Operation {
         about: "CSV, xlsx, JSON lines or a JSON array. Text formats may be compressed with gzip or zip.",
     }),
     reply: Reply::json::<Taken>("The rows were stored."),
-    refusals: WRITE_PROBLEMS,
+    errors: WRITE_PROBLEMS,
     run: |call| Box::pin(exposures(call)),
 };
 
@@ -106,7 +106,7 @@ const PAGE: Operation = Operation {
     types: None,
     request: None,
     reply: Reply::text("text/html", "The report."),
-    refusals: READ_PROBLEMS,
+    errors: READ_PROBLEMS,
     run: |call| Box::pin(results::page(call)),
 };
 
@@ -128,7 +128,7 @@ pub(super) const PATHS: &[Path] = &[
         label: "experiments",
         parameters: &[Parameter {
             name: "id",
-            place: ParameterLocation::Path,
+            location: ParameterLocation::Path,
             kind: Kind::Text,
             about: "The experiment ID.",
         }],
@@ -222,11 +222,10 @@ async fn events(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
     let handle = experiments_handle(call.parts);
     let options = options(Query::parse(call.head.uri.query())?, handle)?;
     let file = uploaded(&mut call).await?;
-    let mutant = handle.mutant;
     let read = handle
         .backend
         .host
-        .blocking(move |_| intake::of_events(file.as_ref(), &options, mutant));
+        .blocking(move |_| intake::of_events(file.as_ref(), &options));
     keep(handle, read.await.map_err(to_problem)?).await
 }
 

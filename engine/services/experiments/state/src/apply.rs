@@ -2,10 +2,10 @@
 //! identically.
 
 use crate::record::{Allocation, Record, unknown, unstarted};
-use holdfast_experiment::{Design, Mutant, SLOTS};
+use holdfast_experiment::{Design, SLOTS};
 use holdfast_planted::planted;
 use holdfast_tables::{
-    Change, Fault, Migration, Reader, Schema, Service, SqlError, params,
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
     rejection::{Class, Rejection},
 };
 use serde::{Deserialize, Serialize};
@@ -53,9 +53,13 @@ pub trait FlagTables: Send + Sync + 'static {
         change: &mut Change<'_>,
         flags: &FlagChange,
         terms: &str,
-    ) -> Result<(), Fault<String>>;
+    ) -> Result<(), ApplyError<String>>;
     /// Removes the experiment's rules, and installs these rules without locking them.
-    fn release(&self, change: &mut Change<'_>, flags: &FlagChange) -> Result<(), Fault<String>>;
+    fn release(
+        &self,
+        change: &mut Change<'_>,
+        flags: &FlagChange,
+    ) -> Result<(), ApplyError<String>>;
     /// Returns whether a flag in a set is disabled.
     fn is_off(&self, tables: Reader<'_>, set: &str, flag: &str) -> Result<bool, SqlError>;
 
@@ -66,8 +70,8 @@ pub trait FlagTables: Send + Sync + 'static {
         _flags: &FlagChange,
         _terms: &str,
         _phase: &str,
-    ) -> Result<(), Fault<String>> {
-        Err(Fault::Refused(
+    ) -> Result<(), ApplyError<String>> {
+        Err(ApplyError::Rejected(
             "these flags do not support ramps".to_owned(),
         ))
     }
@@ -96,8 +100,6 @@ pub trait FlagTables: Send + Sync + 'static {
 pub struct Experiments {
     /// The flags.
     pub flags: &'static dyn FlagTables,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -116,7 +118,7 @@ pub enum Order {
     /// Starts the experiment, if its plan is unchanged.
     Start {
         plan: String,
-        place: Allocation,
+        allocation: Allocation,
         flags: Option<FlagChange>,
     },
     /// Stops the experiment. One that is already stopped changes only if a user ships a variant.
@@ -143,20 +145,19 @@ impl Rejection for ExperimentsError {
     }
 }
 
-pub(crate) fn conflict(words: String) -> Fault<ExperimentsError> {
-    Fault::Refused(ExperimentsError::Conflict(words))
+pub(crate) fn conflict(words: String) -> ApplyError<ExperimentsError> {
+    ApplyError::Rejected(ExperimentsError::Conflict(words))
 }
 
-pub(crate) fn of_flags(fault: Fault<String>) -> Fault<ExperimentsError> {
+pub(crate) fn of_flags(fault: ApplyError<String>) -> ApplyError<ExperimentsError> {
     match fault {
-        Fault::Refused(words) => conflict(words),
-        Fault::Sql(error) => Fault::Sql(error),
+        ApplyError::Rejected(words) => conflict(words),
+        ApplyError::Sql(error) => ApplyError::Sql(error),
     }
 }
 
 impl FlagChange {
     /// Returns a change without rules, if the design has flags.
-    #[doc(hidden)]
     pub fn of(design: &Design, author: &str, action: &str) -> Option<FlagChange> {
         design.has_flags().then(|| FlagChange {
             set: design.set().to_owned(),
@@ -180,7 +181,7 @@ impl Experiments {
         record: &Record,
         allocation: &Allocation,
         flags: Option<&FlagChange>,
-    ) -> Result<(), Fault<ExperimentsError>> {
+    ) -> Result<(), ApplyError<ExperimentsError>> {
         let running = Record::running(**change)?;
         if running.len() >= MAX_RUNNING {
             return Err(conflict(format!(
@@ -192,18 +193,18 @@ impl Experiments {
         }
         if running
             .iter()
-            .any(|other| allocation.overlaps(&other.place))
-            && !planted!(self.mutant, SlotsOverlap)
+            .any(|other| allocation.overlaps(&other.allocation))
+            && !planted!("slots-overlap")
         {
             let others = running
                 .iter()
-                .filter(|other| other.place.layer == allocation.layer);
+                .filter(|other| other.allocation.layer == allocation.layer);
             let shares: Vec<String> = others
                 .map(|other| {
                     format!(
                         "`{}` has {} %",
                         other.id,
-                        f64::from(other.place.slots * 100) / f64::from(SLOTS)
+                        f64::from(other.allocation.slots * 100) / f64::from(SLOTS)
                     )
                 })
                 .collect();
@@ -233,11 +234,11 @@ impl Experiments {
     }
 }
 
-impl Service for Experiments {
+impl TableService for Experiments {
     type Command = Command;
     /// The experiment after the command, or before its deletion.
     type Outcome = Record;
-    type Refusal = ExperimentsError;
+    type Rejection = ExperimentsError;
 
     const SINCE: u32 = 11;
     const SCHEMA: Schema = Schema {
@@ -253,7 +254,7 @@ impl Service for Experiments {
         &self,
         change: &mut Change<'_>,
         Command { id, order }: Command,
-    ) -> Result<Record, Fault<ExperimentsError>> {
+    ) -> Result<Record, ApplyError<ExperimentsError>> {
         let found = Record::find(**change, &id)?;
         let is_started = found
             .as_ref()
@@ -272,7 +273,11 @@ impl Service for Experiments {
                     params![id, plan, author],
                 )?;
             }
-            (_, None) => return Err(Fault::Refused(ExperimentsError::NotFound(unknown(&id)))),
+            (_, None) => {
+                return Err(ApplyError::Rejected(ExperimentsError::NotFound(unknown(
+                    &id,
+                ))));
+            }
             (Order::Delete, _) => {
                 change.execute("DELETE FROM experiments WHERE id = ?1", params![id])?;
             }
@@ -289,9 +294,7 @@ impl Service for Experiments {
             }
             (
                 Order::Start {
-                    place: allocation,
-                    flags,
-                    ..
+                    allocation, flags, ..
                 },
                 Some(record),
             ) => self.start(change, record, &allocation, flags.as_ref())?,

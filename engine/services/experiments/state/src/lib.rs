@@ -4,9 +4,6 @@
 //! - The plan of a started experiment never changes, and its traffic only grows.
 //! - Running experiments in the same layer share no slot.
 //! - An experiment's rules are installed in its flags if and only if it is running.
-//!
-//! `holdfast-experiments` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
 
 pub mod apply;
 pub mod ramps;

@@ -5,7 +5,9 @@ use crate::{
     apply::{ExperimentsError, conflict, now, of_flags},
     record::{Allocation, Record, unknown},
 };
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 
 /// The data version that added ramps, segments and derived events.
@@ -13,7 +15,6 @@ pub const SINCE: u32 = 23;
 
 /// The table of ramps, and the command that adds to it.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Ramps {
     flags: &'static dyn FlagTables,
 }
@@ -58,10 +59,10 @@ impl Ramps {
     }
 }
 
-impl Service for Ramps {
+impl TableService for Ramps {
     type Command = Raise;
     type Outcome = ();
-    type Refusal = ExperimentsError;
+    type Rejection = ExperimentsError;
 
     const SINCE: u32 = SINCE;
     const SCHEMA: Schema = Schema {
@@ -73,10 +74,14 @@ impl Service for Ramps {
         }],
     };
 
-    fn apply(&self, change: &mut Change<'_>, raise: Raise) -> Result<(), Fault<ExperimentsError>> {
+    fn apply(
+        &self,
+        change: &mut Change<'_>,
+        raise: Raise,
+    ) -> Result<(), ApplyError<ExperimentsError>> {
         let id = &raise.id;
         let record = Record::find(**change, id)?
-            .ok_or_else(|| Fault::Refused(ExperimentsError::NotFound(unknown(id))))?;
+            .ok_or_else(|| ApplyError::Rejected(ExperimentsError::NotFound(unknown(id))))?;
         let (Some(started), None) = (record.started, record.stopped) else {
             return Err(conflict(format!("experiment `{id}` is not running")));
         };
@@ -88,12 +93,12 @@ impl Service for Ramps {
         }
 
         let allocation = Allocation {
-            slots: raise.slots.max(record.place.slots),
-            ..record.place.clone()
+            slots: raise.slots.max(record.allocation.slots),
+            ..record.allocation.clone()
         };
         if let Some(other) = Record::running(**change)?
             .iter()
-            .find(|other| other.id != *id && allocation.overlaps(&other.place))
+            .find(|other| other.id != *id && allocation.overlaps(&other.allocation))
         {
             return Err(conflict(format!(
                 "experiment `{}` has the next slots of the layer",

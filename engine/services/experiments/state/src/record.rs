@@ -1,6 +1,7 @@
 //! The stored form and the API form of an experiment.
 
-use holdfast_experiment::{Design, Mutant, Plan, SLOTS, Sizing, events::format_time};
+use holdfast_events::format_time;
+use holdfast_experiment::{Design, Plan, SLOTS, Sizing};
 use holdfast_planted::planted;
 use holdfast_tables::{
     Reader, Row, SqlError, params,
@@ -52,7 +53,7 @@ pub struct Record {
     pub author: String,
     pub started: Option<i64>,
     pub stopped: Option<i64>,
-    pub place: Allocation,
+    pub allocation: Allocation,
     pub reason: Option<String>,
     pub shipped: Option<String>,
 }
@@ -102,7 +103,7 @@ impl Record {
             author: row.get(2)?,
             started: row.get(3)?,
             stopped: row.get(4)?,
-            place: Allocation {
+            allocation: Allocation {
                 layer: row.get(5)?,
                 first_slot: row.get(6)?,
                 slots: row.get(7)?,
@@ -136,13 +137,12 @@ impl Record {
 
     /// Returns the design. With flags, exposures count from the start time; without them, the experiment may have begun
     /// in another system.
-    pub fn design(&self, mutant: Option<Mutant>) -> Result<Design, UnreadablePlan> {
-        let mut design = Design::read(&self.plan).map_err(|reason| UnreadablePlan {
+    pub fn design(&self) -> Result<Design, UnreadablePlan> {
+        let mut design = Design::read(&self.plan).map_err(|error| UnreadablePlan {
             id: self.id.clone(),
-            reason,
+            reason: error.to_string(),
         })?;
         design.start = design.start.or(self.started.filter(|_| design.has_flags()));
-        design.mutant = mutant;
         Ok(design)
     }
 
@@ -161,7 +161,7 @@ impl Record {
             reason: self.reason,
             shipped: self.shipped,
             sizing: Sizing::of(&design).unwrap_or_default(),
-            plan: design.plan,
+            plan: design.plan.abridged(),
         })
     }
 }
@@ -191,10 +191,10 @@ impl Allocation {
                 .as_ref()
                 .map(|holdout| (holdout.name.clone(), holdout.share.0)),
         };
-        let mut others: Vec<&Allocation> = running.iter().map(|other| &other.place).collect();
+        let mut others: Vec<&Allocation> = running.iter().map(|other| &other.allocation).collect();
         others.sort_by_key(|other| other.first_slot);
         for other in others {
-            if allocation.overlaps(other) && !planted!(design.mutant, SlotsOverlap) {
+            if allocation.overlaps(other) && !planted!("slots-overlap") {
                 allocation.first_slot =
                     (other.first_slot + other.slots).min(SLOTS - allocation.slots);
             }
@@ -215,7 +215,7 @@ impl Allocation {
     /// Returns why an experiment with this allocation cannot run alongside another, regardless of its slots.
     pub fn clash(&self, other: &Record) -> Option<String> {
         let id = &other.id;
-        let theirs = &other.place;
+        let theirs = &other.allocation;
         let same_holdout = self
             .holdout
             .as_ref()

@@ -10,15 +10,20 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_links::{
-    CheckJob, Command, Links, LinksError, LinksSection, MAX_STARTS, NewJob, Outcome, ReportError,
-    ReportStream, Status, Verdict,
-    address::whole,
+    LinksSection, ReportError, ReportStream,
     directory::{Directory, Served},
-    query::{self, Filter},
     report::{Format, PathMap, ReportOptions},
+};
+use holdfast_links_state::{
+    command::{Command, LinksError, MAX_STARTS, NewJob, Outcome},
+    job::{CheckJob, Status},
+    query::{self, Filter},
+    service::Links,
+    verdict::Verdict,
 };
 use holdfast_replica::{Consistency, Rejection, RequestError};
 use holdfast_tables::{CallError, TablesHandle};
+use holdfast_web::address::whole;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{error::Error, io, path::PathBuf, pin::Pin, process::ExitCode, time::Duration};
 use url::Url;
@@ -218,7 +223,7 @@ impl Check {
             .serve(host, site, checks_external, &working)
             .await?;
         Ok(Start {
-            urls: vec![served.places.list.clone()],
+            urls: vec![served.paths.list.clone()],
             directory: Some(served),
         })
     }
@@ -243,10 +248,10 @@ impl Check {
             .map_err(|error| Failure::Other(error.to_string()))?;
         if let Some(directory) = &start.directory {
             // The site's robots.txt rules are meant for other crawlers. Its sitemap entries are still used.
-            let origin = directory.places.server.origin().ascii_serialization();
+            let origin = directory.paths.server.origin().ascii_serialization();
             let site = links.sites.entry(origin).or_default();
             site.ignore_robots = true;
-            links.places = Some(directory.places.clone());
+            links.paths = Some(directory.paths.clone());
         }
         links.roots = os::roots_file(self.roots.as_deref())?;
         Ok(links)
@@ -256,13 +261,13 @@ impl Check {
         let mut options = self.how.options();
         if let Some(directory) = &start.directory {
             // The crawl starts at a generated list of pages, which adds one level.
-            options.max_depth = if directory.places.is_whole {
+            options.max_depth = if directory.paths.is_whole {
                 options.max_depth.saturating_add(1)
             } else {
                 1
             };
             // Sitemaps use the URLs of the published site.
-            options.sitemaps &= self.site.is_some() && directory.places.is_whole;
+            options.sitemaps &= self.site.is_some() && directory.paths.is_whole;
         }
         NewJob {
             start_urls: holdfast_links::with_shared_credentials(start.urls.clone()),
@@ -314,7 +319,7 @@ impl Check {
         let paths = start
             .directory
             .as_ref()
-            .map(|directory| directory.places.clone());
+            .map(|directory| directory.paths.clone());
         let written = write(host, tables, &job, format, paths, &mut report);
         match first(stop.as_mut(), written).await {
             First::One(_) => return Ok(INTERRUPTED),
@@ -412,7 +417,7 @@ async fn write(
     let options = ReportOptions {
         totals,
         colour: output.is_coloured(),
-        places: paths,
+        paths,
         ..ReportOptions::default()
     };
     let job = job.clone();

@@ -1,14 +1,17 @@
 use super::{How, report_file::ReportFile};
+use crate::client::LinksClient;
 use clap::{Args, Subcommand};
 use holdfast_cli::{Connection, Failure, finish, os, print_json, table::Table};
-use holdfast_client::wire::links::{JobEvent, NewJobRequest};
 use holdfast_host::Host;
-use holdfast_links::{
-    CheckJob, JobId, LinkResult, Verdict,
-    address::whole,
-    report::{Comparison, Format},
-    time,
+use holdfast_links::api::{JobEvent, NewJobRequest};
+use holdfast_links::report::Format;
+use holdfast_links_state::{
+    compare::Comparison,
+    job::{CheckJob, JobId, LinkResult},
+    verdict::Verdict,
 };
+use holdfast_units::time;
+use holdfast_web::address::whole;
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},

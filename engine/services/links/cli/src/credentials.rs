@@ -22,7 +22,6 @@ pub struct Credentials {
 
 /// A malformed flag of [`Credentials`].
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CredentialsError {
     /// This `--header` has no colon.
     #[error("invalid --header `{0}`: expected NAME: VALUE")]

@@ -3,7 +3,7 @@
 
 mod check;
 mod check_options;
-mod compat;
+pub mod client;
 mod console;
 pub mod credentials;
 mod options;
@@ -13,10 +13,10 @@ pub use check::{LocalChecker, StartChecker};
 pub use options::completed;
 
 use clap::{Args, Subcommand};
-use holdfast_api::units::parse_duration;
 use holdfast_cli::Connection;
 use holdfast_host::Host;
-use holdfast_links::JobOptions;
+use holdfast_links_state::job::JobOptions;
+use holdfast_units::parse_duration;
 use std::{process::ExitCode, time::Duration};
 
 /// Check sites for broken links.

@@ -44,7 +44,7 @@ pub(super) async fn links_events(call: Call<'_>) -> Result<Response<ReplyBody>, 
     // A reconnecting client gets the current state, whatever it saw last: every event carries the full state.
     let options = StreamOptions {
         heartbeat: call.backend.limits.progress,
-        patience: call.backend.limits.write_timeout,
+        timeout: call.backend.limits.write_timeout,
         waiting: WAITING,
     };
     let (sender, response) = EventSender::new(&call.backend.host, options);

@@ -12,18 +12,18 @@ use crate::{
     CheckJob, Command, InvalidJobId, JobId, Links, LinksError, NewJob, Outcome, Status, Verdict,
     query::{self, Filter, MAX_PAGE},
     service::RESTART_SINCE,
-    time,
 };
 use holdfast_api::{
     Backend, Consistency, Problem, ProblemKind, Query, ReplyBody,
     backend::CommandResult,
     call::{consistency, cut, decode, json_reply, note_replay},
-    conditional::{Conditions, EntityTag, Tags, Verdict as Judged},
+    conditional::{self, Conditions, EntityTag, Tags},
     page::{PageRequest, Position, invalid_cursor},
     table::Call,
-    units::parse_duration,
 };
 use holdfast_tables::{CallError, TablesHandle};
+use holdfast_units::parse_duration;
+use holdfast_units::time;
 use http::{HeaderValue, Response, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -72,17 +72,12 @@ pub(super) async fn create_job(mut call: Call<'_>) -> Result<Response<ReplyBody>
 
 /// Records the data version of a single member, which lets the next job pack its links. A cluster records its version by
 /// itself.
-#[doc(hidden)]
 pub async fn prepare_job(tables: &TablesHandle) -> Result<(), CallError> {
     let is_alone = tables.standing().borrow().is_alone;
     if !is_alone {
         return Ok(());
     }
-    match tables.record_version().await {
-        // Another member has just been added.
-        Err(CallError::NotUpgraded) => Ok(()),
-        result => result,
-    }
+    tables.record_version().await
 }
 
 /// Lists jobs.
@@ -113,14 +108,14 @@ pub(super) async fn get_job(call: Call<'_>) -> Result<Response<ReplyBody>, Probl
     let found = find_job(call.backend, consistency, id).await?;
     let tag = found.as_ref().map(tag);
     let verdict = conditions.evaluate(tag.as_ref());
-    if verdict == Judged::Failed {
+    if verdict == conditional::Verdict::Failed {
         return Err(changed_since(found.as_ref()));
     }
     let (Some(job), Some(tag)) = (found, tag) else {
         return Err(no_job(id));
     };
     let mut response = Response::new(ReplyBody::Full(None));
-    if verdict == Judged::NotModified {
+    if verdict == conditional::Verdict::NotModified {
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     } else {
         // The counts are only read for a full response, and may be slightly newer than the job.
@@ -153,7 +148,7 @@ pub(super) async fn resume_job(call: Call<'_>) -> Result<Response<ReplyBody>, Pr
     Ok(job_reply(&job, is_replayed))
 }
 
-/// Records the data version that restarting a failed job needs. A cancelled job can be resumed without it.
+/// Records the data version that restarting a failed job needs.
 async fn prepare_resume(backend: &Backend, id: JobId) -> Result<(), Problem> {
     let tables = &backend.tables;
     let recorded = tables.required_version().await;
@@ -166,10 +161,8 @@ async fn prepare_resume(backend: &Backend, id: JobId) -> Result<(), Problem> {
     if !matches!(status, Some(Status::Failed | Status::Cancelled)) {
         return Ok(());
     }
-    match tables.record_version().await {
-        Err(CallError::NotUpgraded) if status == Some(Status::Cancelled) => Ok(()),
-        result => result.map_err(|error| backend.not_applied(error)),
-    }
+    let recorded = tables.record_version().await;
+    recorded.map_err(|error| backend.not_applied(error))
 }
 
 /// Deletes a job.

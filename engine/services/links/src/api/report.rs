@@ -2,7 +2,7 @@
 
 use super::{filter, job_id, no_job};
 use crate::{
-    CheckMutant, ReportStream, query,
+    ReportStream, query,
     report::{Format, ReportOptions},
 };
 use bytes::Bytes;
@@ -27,8 +27,7 @@ pub(super) async fn links_report(call: Call<'_>) -> Result<Response<ReplyBody>, 
     let mut query = Query::parse(call.head.uri.query())?;
     let consistency = consistency(&mut query)?;
     let mut filter = filter(&mut query)?;
-    let mutant = call.parts.get().copied().flatten();
-    if planted!(mutant, CheckMutant::ReportCountsOnlyBroken) {
+    if planted!("report-counts-only-broken") {
         filter = query::Filter::Broken;
     }
     let format = query.text("format")?;

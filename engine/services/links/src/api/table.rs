@@ -2,20 +2,20 @@
 
 use super::types::{JobEvent, JobReply, JobsReply, LinksReport, NewJobRequest, ResultsReply};
 use super::{events, report};
-use crate::{CheckJob, CheckMutant, Links, PackedLinks};
+use crate::{CheckJob, Links, PackedLinks};
 use holdfast_api::{
     ProblemKind as P, Scope,
     backend::{COMMAND, READ},
     table::{
         Access, BodyLimit, Caching, Content, Effect, Head, Kind, Operation, Parameter,
-        ParameterLocation, Path, Reply, RequestBody, Run, Service, schema_of,
+        ParameterLocation, Path, Reply, RequestBody, Routes, Run, schema_of,
     },
 };
 use http::Method;
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "links",
     about: "The broken-link checker. A job crawls a site, checks each distinct target once, and records a result for every \
      link on every page. Timestamps are RFC 3339 strings.",
@@ -63,21 +63,19 @@ const DEFINITION: Service = Service {
             operations: &[EVENTS],
         },
     ],
-    tables: Some(|services, planted| {
-        let mutant = planted.get();
+    tables: Some(|services| {
         services
-            .with(Links { mutant })
+            .with(Links)
             .with(PackedLinks)
             .coupled(&[holdfast_tables::OUTBOX, "links"])
     }),
-    begin: Some(|node| node.parts.insert(node.planted.get::<CheckMutant>())),
     page: Some(include_str!("../console.js")),
     ..Service::BARE
 };
 
 const JOB: Parameter = Parameter {
     name: "id",
-    place: ParameterLocation::Path,
+    location: ParameterLocation::Path,
     kind: Kind::Digits(32),
     about: "The job ID: 32 hexadecimal digits.",
 };
@@ -145,7 +143,7 @@ const LIST: Operation = Operation {
     parameters: &[Parameter::LIMIT, Parameter::CURSOR, Parameter::CONSISTENCY],
     request: None,
     reply: Reply::json::<JobsReply>("A page of jobs."),
-    refusals: &[&[P::InvalidCursor], READ],
+    errors: &[&[P::InvalidCursor], READ],
     run: |call| Box::pin(super::list_jobs(call)),
 };
 
@@ -170,7 +168,7 @@ const CREATE: Operation = Operation {
         headers: &[ETAG, ("Location", "The URL of the job.")],
         caching: Caching::No,
     },
-    refusals: &[&[P::QuotaReached], COMMAND],
+    errors: &[&[P::QuotaReached], COMMAND],
     run: |call| Box::pin(super::create_job(call)),
 };
 
@@ -189,7 +187,7 @@ const GET: Operation = Operation {
         caching: Caching::ByTag,
         ..Reply::json::<JobReply>("The job.")
     },
-    refusals: &[NAMED, &[P::PreconditionFailed], READ],
+    errors: &[NAMED, &[P::PreconditionFailed], READ],
     run: |call| Box::pin(super::get_job(call)),
 };
 
@@ -204,7 +202,7 @@ const DELETE: Operation = Operation {
     parameters: &[IF_MATCH, IDEMPOTENCY_KEY],
     request: None,
     reply: Reply::nothing("The job was deleted."),
-    refusals: &[CHANGED, COMMAND],
+    errors: &[CHANGED, COMMAND],
     run: |call| Box::pin(super::delete_job(call)),
 };
 
@@ -228,7 +226,7 @@ const fn act(
             headers: &[ETAG],
             ..Reply::json::<CheckJob>(about)
         },
-        refusals: &[CHANGED, COMMAND],
+        errors: &[CHANGED, COMMAND],
         run,
     }
 }
@@ -261,7 +259,7 @@ const RESULTS: Operation = Operation {
     ],
     request: None,
     reply: Reply::json::<ResultsReply>("A page of results."),
-    refusals: &[NAMED, &[P::InvalidCursor], READ],
+    errors: &[NAMED, &[P::InvalidCursor], READ],
     run: |call| Box::pin(super::list_results(call)),
 };
 
@@ -296,7 +294,7 @@ const REPORT: Operation = Operation {
         )],
         caching: Caching::No,
     },
-    refusals: &[STREAMED, &[P::NotAcceptable], READ],
+    errors: &[STREAMED, &[P::NotAcceptable], READ],
     run: |call| Box::pin(report::links_report(call)),
 };
 
@@ -318,7 +316,7 @@ const EVENTS: Operation = Operation {
         headers: &[],
         caching: Caching::No,
     },
-    refusals: &[STREAMED, READ],
+    errors: &[STREAMED, READ],
     run: |call| Box::pin(events::links_events(call)),
 };
 

@@ -1,6 +1,7 @@
 //! Request and response types other than [`CheckJob`] and [`LinkResult`]. Times are RFC 3339 strings.
 
-use crate::{CheckJob, JobOptions, LinkResult, report::Comparison};
+use crate::{CheckJob, JobOptions, LinkResult};
+use holdfast_links_state::compare::Comparison;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, collections::BTreeMap};

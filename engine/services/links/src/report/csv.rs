@@ -4,8 +4,8 @@
 
 use super::{Change, Writer, kind_name};
 use crate::LinkResult;
-use holdfast_api::time::Rfc3339;
 use holdfast_tabular::{Quoting, RowWriter};
+use holdfast_units::time::Rfc3339;
 
 const HEADER: [&str; 20] = [
     "id",

@@ -12,7 +12,7 @@ use super::{
     Change, ReportOptions, Writer, kind_name, occurrences::Occurrences, page_of, severity, title,
 };
 use crate::{CheckJob, LinkResult, Verdict};
-use holdfast_api::time::Rfc3339;
+use holdfast_units::time::Rfc3339;
 use holdfast_xml::{Style, Writer as Xml};
 use std::fmt::Write;
 

@@ -10,7 +10,7 @@ pub struct PathMap {
     /// The URL where the files will be published, if that is known.
     pub site: Option<Url>,
     /// The directory's name in reports, with a trailing `/`; empty for the working directory.
-    pub folder: String,
+    pub directory: String,
     /// URL of the generated list of start pages.
     pub list: String,
     /// Number of pages in that list.
@@ -44,10 +44,10 @@ impl PathMap {
     /// Returns the job with the generated list removed from its name and counts.
     pub fn job(&self, job: &CheckJob) -> CheckJob {
         let mut job = job.clone();
-        let name = if self.folder.is_empty() {
+        let name = if self.directory.is_empty() {
             "./"
         } else {
-            &self.folder
+            &self.directory
         };
         job.target_domain = name.to_owned();
         job.start_urls = vec![name.to_owned()];
@@ -101,7 +101,7 @@ impl PathMap {
         let path = percent_decode_str(path).decode_utf8_lossy();
         let is_directory = path.is_empty() || path.ends_with('/');
         let index = if is_directory { index } else { "" };
-        format!("{}{path}{index}", self.folder)
+        format!("{}{path}{index}", self.directory)
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
         let paths = PathMap {
             server: url("http://127.0.0.1:8000/"),
             site: Some(url("https://a.test/blog/")),
-            folder: "public/".to_owned(),
+            directory: "public/".to_owned(),
             list: String::new(),
             listed: 0,
             is_whole: true,

@@ -24,9 +24,7 @@ mod unchecked;
 mod unread;
 mod words;
 
-pub use crate::compat::report_aliases::*;
 pub use format::{Format, InvalidFormat};
-pub use holdfast_links_state::compare::{Change, Comparison, ComparisonCounts, NotCompared};
 pub use locations::PathMap;
 pub use totals::Totals;
 pub use words::{Severity, meaning, severity, title};
@@ -45,7 +43,7 @@ pub struct ReportOptions {
     /// Whether text lists only broken links and omits warnings.
     pub only_broken: bool,
     /// Maps URLs to local files, if files were checked.
-    pub places: Option<PathMap>,
+    pub paths: Option<PathMap>,
 }
 
 /// A report being written.

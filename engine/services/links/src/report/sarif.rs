@@ -16,7 +16,7 @@ use super::{
 };
 use crate::identity::fingerprint;
 use crate::{CheckJob, LinkResult, Status, Verdict};
-use holdfast_api::time::Rfc3339;
+use holdfast_units::time::Rfc3339;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::json;

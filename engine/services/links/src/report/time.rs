@@ -1,6 +1,6 @@
 //! Formats report times, which are nanoseconds since the epoch, in UTC.
 
-use holdfast_api::time::Civil;
+use holdfast_units::time::Civil;
 use std::fmt;
 
 const NANOS_PER_MILLI: u64 = 1_000_000;

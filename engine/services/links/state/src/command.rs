@@ -190,7 +190,6 @@ pub struct Checked {
 
 impl Checked {
     /// Creates a result for a target that was not requested.
-    #[doc(hidden)]
     pub fn unasked(reason: &str, detail: &str) -> Checked {
         Checked {
             verdict: Verdict::Unverifiable,
@@ -210,7 +209,6 @@ impl Checked {
     }
 
     /// Marks the target as permanently moved to `url`.
-    #[doc(hidden)]
     pub fn moved_to(self, url: &str) -> Checked {
         Checked {
             verdict: Verdict::Moved,

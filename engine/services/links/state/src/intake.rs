@@ -1,7 +1,7 @@
 //! Stores and counts the pages, links and targets that a job finds.
 
 use crate::{
-    CheckJob, Mutant, Verdict,
+    CheckJob, Verdict,
     command::{Checked, Found, FoundTarget, Onward, Scope, Task, authority},
     identity::PointsTo,
     link::{LinkRow, StoredLink},
@@ -25,7 +25,6 @@ pub struct Intake<'c, 'a> {
     pub change: &'c Change<'a>,
     pub number: i64,
     pub job: &'c CheckJob,
-    mutant: Option<Mutant>,
     /// Whether working links are [packed].
     is_packed: bool,
     /// The highest id of any link.
@@ -66,7 +65,6 @@ impl<'c, 'a> Intake<'c, 'a> {
         change: &'c mut Change<'a>,
         number: i64,
         job: &'c CheckJob,
-        mutant: Option<Mutant>,
     ) -> Result<Self, SqlError> {
         let change = &*change;
         let (planned, hosts): (i64, String) = change.one(
@@ -89,7 +87,6 @@ impl<'c, 'a> Intake<'c, 'a> {
             change,
             number,
             job,
-            mutant,
             is_packed,
             last_link,
             scope,
@@ -172,7 +169,7 @@ impl<'c, 'a> Intake<'c, 'a> {
                 checked.timings.total_ms,
                 self.change.time().as_nanos().cast_signed(),
                 encoded,
-                planted!(self.mutant, CountedTwice)
+                planted!("counted-twice")
             ],
         )?;
         if updated_targets == 0 {
@@ -417,7 +414,7 @@ impl<'c, 'a> Intake<'c, 'a> {
     }
 
     fn has_name(&self, names: &[String], fragment: &str) -> bool {
-        if planted!(self.mutant, FragmentsUndecoded) {
+        if planted!("fragments-undecoded") {
             names.iter().any(|name| name == fragment)
         } else {
             has_name(names, fragment)

@@ -1,7 +1,4 @@
 //! The tables of check jobs, pages and links, with their commands and queries.
-//!
-//! `holdfast-links` has the handlers, and re-exports the stable items.
-#![doc(hidden)]
 
 pub mod command;
 pub mod compare;
@@ -9,7 +6,6 @@ pub mod identity;
 mod intake;
 pub mod job;
 mod link;
-#[doc(hidden)]
 pub mod packed;
 pub mod query;
 pub mod redirects;
@@ -19,7 +15,6 @@ pub mod sweep;
 pub mod userinfo;
 pub mod verdict;
 
-use holdfast_planted::links::Mutant;
 use holdfast_units::time;
 use job::{CheckJob, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
 use verdict::Verdict;

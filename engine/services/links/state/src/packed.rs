@@ -5,7 +5,9 @@
 //! link to a pending target is packed, and gets a row if it turns out not to be alive.
 
 use crate::link::StoredLink;
-use holdfast_tables::{Change, Fault, Migration, Reader, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Migration, Reader, Schema, SqlError, TableService, params,
+};
 use serde::{Deserialize, Serialize};
 
 /// The data version from which links are packed.
@@ -20,10 +22,10 @@ const WAITING_ROW_BYTES: i64 = 400;
 #[derive(Clone, Copy, Debug)]
 pub struct PackedLinks;
 
-impl Service for PackedLinks {
+impl TableService for PackedLinks {
     type Command = ();
     type Outcome = ();
-    type Refusal = ();
+    type Rejection = ();
 
     const SINCE: u32 = PACKED_SINCE;
     const SCHEMA: Schema = Schema {
@@ -35,7 +37,7 @@ impl Service for PackedLinks {
         }],
     };
 
-    fn apply(&self, _: &mut Change<'_>, (): ()) -> Result<(), Fault<()>> {
+    fn apply(&self, _: &mut Change<'_>, (): ()) -> Result<(), ApplyError<()>> {
         Ok(())
     }
 }

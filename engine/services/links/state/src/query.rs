@@ -103,7 +103,6 @@ pub fn find_job(reader: Reader<'_>, id: JobId) -> Result<Option<CheckJob>, SqlEr
 }
 
 /// Returns the hosts that a job crawls: those of its start pages, and those to which they redirect.
-#[doc(hidden)]
 pub fn crawled_hosts(reader: Reader<'_>, id: JobId) -> Result<Vec<String>, SqlError> {
     let hosts: Option<String> = reader.first(
         "SELECT hosts FROM links_jobs WHERE id = ?1",
@@ -249,7 +248,6 @@ pub fn verdicts(reader: Reader<'_>, id: JobId) -> Result<BTreeMap<String, u64>, 
 
 /// Returns the ids of the job's results that match [`Filter::NewlyBroken`], from `after` (exclusive) to `last`
 /// (inclusive).
-#[doc(hidden)]
 pub fn newly_broken(
     reader: Reader<'_>,
     id: JobId,

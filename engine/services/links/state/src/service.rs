@@ -1,5 +1,5 @@
 use crate::{
-    CheckJob, JobId, Mutant, Status,
+    CheckJob, JobId, Status,
     command::{
         Checked, Command, LinksError, MAX_STARTS, MAX_URL_BYTES, NewJob, Onward, Outcome, Task,
         authority,
@@ -9,7 +9,9 @@ use crate::{
     sweep::sweep,
 };
 use holdfast_planted::planted;
-use holdfast_tables::{Change, Effect, Fault, Migration, Schema, Service, SqlError, params};
+use holdfast_tables::{
+    ApplyError, Change, Effect, Migration, Schema, SqlError, TableService, params,
+};
 use holdfast_web::{LinkKind, Target, urls};
 use std::time::Duration;
 
@@ -20,20 +22,16 @@ pub const MAX_RUNNING: u64 = 4;
 /// The maximum repeat interval, and the maximum time that a job can be scheduled ahead.
 const MAX_WAIT_MS: u64 = 366 * 24 * 3_600_000;
 /// The data version from which [`Command::Resume`] restarts a failed job, and keeps the link kinds of a cancelled one.
-#[doc(hidden)]
 pub const RESTART_SINCE: u32 = 29;
 
 /// The link checker's tables and the commands that modify them.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Links {
-    /// A planted bug, which must be the same on all replicas. Has an effect only when debug assertions are enabled.
-    pub mutant: Option<Mutant>,
-}
+pub struct Links;
 
-impl Service for Links {
+impl TableService for Links {
     type Command = Command;
     type Outcome = Outcome;
-    type Refusal = LinksError;
+    type Rejection = LinksError;
 
     const SINCE: u32 = 1;
     const SCHEMA: Schema = Schema {
@@ -49,7 +47,7 @@ impl Service for Links {
         &self,
         change: &mut Change<'_>,
         command: Command,
-    ) -> Result<Outcome, Fault<LinksError>> {
+    ) -> Result<Outcome, ApplyError<LinksError>> {
         match command {
             Command::Create(new) => create(self, change, &new),
             Command::Cancel { id, version } => cancel(self, change, id, version),
@@ -70,7 +68,7 @@ impl Service for Links {
         Ok(vec![("recurring link checks", jobs)])
     }
 
-    fn performed(
+    fn on_effect_done(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -81,12 +79,12 @@ impl Service for Links {
             postcard::from_bytes::<Checked>(result),
         ) else {
             // Written by a newer version. The outbox row is gone, so the job must not wait for it.
-            return self.buried(change, effect, "the result cannot be read");
+            return self.on_dead_letter(change, effect, "the result cannot be read");
         };
         take_in(self, change, &task, checked)
     }
 
-    fn buried(
+    fn on_dead_letter(
         &self,
         change: &mut Change<'_>,
         effect: Effect,
@@ -112,7 +110,7 @@ fn take_in(
     let Some(job) = query::by_number(**change, task.job)? else {
         return Ok(());
     };
-    let mut intake = Intake::new(change, task.job, &job, links.mutant)?;
+    let mut intake = Intake::new(change, task.job, &job)?;
     if let Some(Onward::Unasked(url)) = &checked.onward {
         intake.hand_over(task, &checked, url)?;
     } else {
@@ -155,15 +153,15 @@ fn forget_scaffolding(change: &Change<'_>, number: i64) -> Result<(), SqlError> 
     Ok(())
 }
 
-fn invalid(field: &str, reason: impl Into<String>) -> Fault<LinksError> {
-    Fault::Refused(LinksError::Invalid {
+fn invalid(field: &str, reason: impl Into<String>) -> ApplyError<LinksError> {
+    ApplyError::Rejected(LinksError::Invalid {
         field: field.to_owned(),
         reason: reason.into(),
     })
 }
 
 /// Validates and normalizes the start URLs.
-fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<LinksError>> {
+fn starts(new: &NewJob) -> Result<Vec<url::Url>, ApplyError<LinksError>> {
     if new.start_urls.is_empty() || new.start_urls.len() > MAX_STARTS {
         let reason = format!("must contain between 1 and {MAX_STARTS} URLs");
         return Err(invalid("start_urls", reason));
@@ -188,7 +186,7 @@ fn starts(new: &NewJob) -> Result<Vec<url::Url>, Fault<LinksError>> {
     Ok(starts)
 }
 
-fn check_options(new: &NewJob) -> Result<(), Fault<LinksError>> {
+fn check_options(new: &NewJob) -> Result<(), ApplyError<LinksError>> {
     let options = &new.options;
     for (field, value, min, max) in [
         ("max_depth", u64::from(options.max_depth), 0, 10_000),
@@ -227,7 +225,7 @@ fn create(
     links: &Links,
     change: &mut Change<'_>,
     new: &NewJob,
-) -> Result<Outcome, Fault<LinksError>> {
+) -> Result<Outcome, ApplyError<LinksError>> {
     let starts = starts(new)?;
     check_options(new)?;
     let now = change.time().as_nanos();
@@ -242,7 +240,7 @@ fn create(
         |row| row.get(0),
     )?;
     if count.cast_unsigned() >= MAX_JOBS {
-        return Err(Fault::Refused(LinksError::TooMany(MAX_JOBS)));
+        return Err(ApplyError::Rejected(LinksError::TooMany(MAX_JOBS)));
     }
     let starts: Vec<String> = starts.into_iter().map(String::from).collect();
     let number = insert(change, &starts, new, now)?;
@@ -328,7 +326,7 @@ fn begin(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlE
         };
         insert(change, &job.start_urls, &next, now)?;
     }
-    let mut intake = Intake::new(change, number, &job, links.mutant)?;
+    let mut intake = Intake::new(change, number, &job)?;
     intake.add_starts()?;
     let has_ended = intake.finish()?;
     debug_assert!(!has_ended, "a new job has start pages pending");
@@ -340,19 +338,19 @@ fn found(
     change: &Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<(i64, CheckJob), Fault<LinksError>> {
+) -> Result<(i64, CheckJob), ApplyError<LinksError>> {
     let Some((number, job)) = query::by_id(**change, id)? else {
-        return Err(Fault::Refused(LinksError::NotFound(id)));
+        return Err(ApplyError::Rejected(LinksError::NotFound(id)));
     };
     match version {
         Some(version) if version != job.version => {
-            Err(Fault::Refused(LinksError::Changed(job.version)))
+            Err(ApplyError::Rejected(LinksError::Changed(job.version)))
         }
         _ => Ok((number, job)),
     }
 }
 
-fn job_outcome(change: &Change<'_>, number: i64) -> Result<Outcome, Fault<LinksError>> {
+fn job_outcome(change: &Change<'_>, number: i64) -> Result<Outcome, ApplyError<LinksError>> {
     let job = query::by_number(**change, number)?.expect("it has just been changed");
     Ok(Outcome::Job(Box::new(job)))
 }
@@ -362,13 +360,13 @@ fn cancel(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<LinksError>> {
+) -> Result<Outcome, ApplyError<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if job.status.has_ended() {
-        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
+        return Err(ApplyError::Rejected(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
-    if !planted!(links.mutant, CountedTwice) {
+    if !planted!("counted-twice") {
         change.revoke_all(
             "SELECT effect FROM links_targets WHERE job = ?1 AND verdict IS NULL",
             [number],
@@ -392,10 +390,10 @@ fn resume(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<LinksError>> {
+) -> Result<Outcome, ApplyError<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if !matches!(job.status, Status::Cancelled | Status::Failed) {
-        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
+        return Err(ApplyError::Rejected(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
     // The log records the data version, so every replica applies the command in the same way.
@@ -413,7 +411,7 @@ fn resume(
         params![number, change.time().as_nanos().cast_signed()],
     )?;
     let job = query::by_number(**change, number)?.expect("it is there");
-    let mut intake = Intake::new(change, number, &job, links.mutant)?;
+    let mut intake = Intake::new(change, number, &job)?;
     if job.targets == 0 {
         intake.add_starts()?;
     }
@@ -451,10 +449,10 @@ fn delete(
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
-) -> Result<Outcome, Fault<LinksError>> {
+) -> Result<Outcome, ApplyError<LinksError>> {
     let (number, job) = found(change, id, version)?;
     if !job.status.has_ended() {
-        return Err(Fault::Refused(LinksError::WrongStatus(job.status)));
+        return Err(ApplyError::Rejected(LinksError::WrongStatus(job.status)));
     }
     change.concerns(format!("job {id}"));
     change.execute(

@@ -20,12 +20,12 @@ use holdfast_cli::{
     print_json,
 };
 use holdfast_crawl::{
-    CrawlJob, Status,
     api::{
         FileRequest, JobRequest, Pages, PagesRequest, Show, SitemapFile, SitemapRequest, Sitemaps,
     },
     sitemap::of_standalone_job,
 };
+use holdfast_crawl_state::job::{CrawlJob, Status};
 use holdfast_host::{Host, race::both};
 use holdfast_web::{
     address::whole,

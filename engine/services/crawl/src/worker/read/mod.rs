@@ -577,7 +577,7 @@ impl<'a> Reading<'a> {
             // The rotation keeps a text from cancelling an equal title.
             _ => Facts::digest_of(main.as_bytes()) ^ title.rotate_left(1),
         };
-        // The hash of earlier releases must not count as a change.
+        // A stored hash of the full text must not count as a change.
         let is_unchanged =
             |previous: &u64| *previous == Facts::digest_of(full_text.as_bytes()) ^ title;
         read.content = previous.filter(is_unchanged).unwrap_or(digest);

@@ -10,7 +10,7 @@ mod values;
 use crate::{
     Design, Exposed, Horizon, Join, Report,
     design::{Fold, Measure},
-    extension::Source,
+    rollout::Source,
     format::percent,
     plan::Direction,
     report::Decision,
@@ -35,7 +35,6 @@ const UNEVEN: f64 = 0.15;
 
 /// The way in which the rows of one unit are combined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Aggregation {
     /// The sum of the unit's values.
     Sum,
@@ -51,7 +50,6 @@ pub enum Aggregation {
 
 /// The choices for a table with one row per unit. All have defaults.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct TableOptions {
     /// The experiment's name in the report.
     pub name: String,
@@ -309,7 +307,7 @@ fn design(
         "segments": table.segments.iter().map(|column| table.names[*column].as_str()).collect::<Value>(),
     });
 
-    let mut design = Design::parse(&plan.to_string())?;
+    let mut design = Design::read(&plan.to_string())?;
     design.plan.id.clone_from(&options.name);
     for (column, _) in &table.metrics {
         let name = format!("missing-{column}");

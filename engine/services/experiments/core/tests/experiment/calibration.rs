@@ -1,7 +1,7 @@
 //! False alarms and power, with few experiments. The example `false_alarms` takes many.
 
 use crate::data::{DAY, Data, Line, design};
-use holdfast_experiment::{Horizon, Mutant, Sizing, calibration::CASES, report::Decision};
+use holdfast_experiment::{Horizon, Sizing, calibration::CASES, report::Decision};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
@@ -9,7 +9,7 @@ use serde_json::json;
 #[test]
 fn false_positive_rates_stay_within_tolerance() {
     for case in CASES {
-        let alarms = case.false_alarms(7, 400, None);
+        let alarms = case.false_alarms(7, 400);
         let expected = 400.0 * case.promise;
         assert!(
             f64::from(alarms) <= expected + 3.5 * expected.sqrt(),
@@ -25,16 +25,17 @@ fn mutants_inflate_the_false_positive_rate() {
     if holdfast_fixtures::left_out() {
         return;
     }
-    for (name, mutant) in [
-        ("sequential-proportion", Mutant::Peeking),
-        ("sequential-skewed-mean", Mutant::Peeking),
-        ("sequential-clusters", Mutant::Peeking),
-        ("sequential-benjamini-hochberg", Mutant::Peeking),
-        ("ratio", Mutant::EventsAsUnits),
+    for (name, bug) in [
+        ("sequential-proportion", "peeking"),
+        ("sequential-skewed-mean", "peeking"),
+        ("sequential-clusters", "peeking"),
+        ("sequential-benjamini-hochberg", "peeking"),
+        ("ratio", "events-as-units"),
     ] {
         let case = CASES.iter().find(|case| case.name == name).unwrap();
-        let alarms = case.false_alarms(7, 1_000, Some(mutant));
-        println!("{name} with {mutant:?}: {alarms} of 1,000");
+        let _bug = holdfast_planted::select(Some(bug));
+        let alarms = case.false_alarms(7, 1_000);
+        println!("{name} with {bug}: {alarms} of 1,000");
         assert!(alarms > 100, "{name}: {alarms}");
     }
 }
@@ -74,4 +75,9 @@ fn planned_sizes_have_the_planned_power() {
         // The count has a standard deviation of 13.
         assert!((765..900).contains(&wins), "{method} {share}: {wins}");
     }
+}
+
+#[test]
+fn fast_path_finds_the_same_alarms_as_daily_reports() {
+    holdfast_experiment::calibration::check_fast_path();
 }

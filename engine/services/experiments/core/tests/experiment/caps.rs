@@ -46,7 +46,9 @@ fn invalid_caps_and_unsupported_metric_kinds_are_rejected() {
         ("mean", "pNaN"),
         ("proportion", "99%"),
     ] {
-        let error = Design::read(&plan(&capped(kind, cap)).to_string()).unwrap_err();
+        let error = Design::read(&plan(&capped(kind, cap)).to_string())
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("`cap` must be"), "{cap}: {error}");
     }
 }

@@ -1,6 +1,7 @@
 //! Plans and rows for tests, and the way from these to a report.
 
-use holdfast_experiment::{Design, Exposed, Horizon, Report, events::Row};
+use holdfast_events::Row;
+use holdfast_experiment::{Design, Exposed, Horizon, Report};
 use serde_json::{Value, json};
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use crate::data::{DAY, Data, HOUR, Line, design};
 use holdfast_experiment::{
-    Design, Horizon, Mutant, Report,
+    Design, Horizon, Report,
     plan::{Kind, Metric, Term},
 };
 use rand::{RngExt, SeedableRng, seq::SliceRandom};
@@ -135,7 +135,7 @@ fn plain_value(
             Term::Count(name) => of(name).len() as f64,
         };
         let matching = of(metric.event.as_deref().unwrap_or(""));
-        let cap = metric.cap.unwrap_or(f64::MAX);
+        let cap = metric.fixed_cap().unwrap_or(f64::MAX);
         values.extend(matching.iter().flatten().copied());
         let (y, x) = match metric.kind {
             Kind::Proportion | Kind::Retention => (f64::from(!matching.is_empty()), 1.0),
@@ -233,18 +233,21 @@ fn all_kinds_of_metrics_agree_with_a_plain_join() {
 fn reference_join_detects_the_mutants() {
     let data = draw(&mut ChaCha8Rng::seed_from_u64(0));
     let horizon = HORIZONS[3];
-    for mutant in [
-        Mutant::RepeatsCounted,
-        Mutant::ArrivalDecides,
-        Mutant::MixedKept,
-        Mutant::OpenWindowsCounted,
-        Mutant::WindowEndIncluded,
-        Mutant::EventsAsUnits,
+    for bug in [
+        "repeated-events-counted",
+        "arrival-decides",
+        "mixed-units-kept",
+        "open-windows-counted",
+        "window-end-included",
+        "events-as-units",
     ] {
-        let mut design = all_kinds(false);
-        design.mutant = Some(mutant);
-        let found = difference(&data.report(&design, horizon), &data, &design, horizon);
-        assert_eq!(found.is_some(), cfg!(debug_assertions), "{mutant:?}");
+        let design = all_kinds(false);
+        let selection = holdfast_planted::select(Some(bug));
+        let report = data.report(&design, horizon);
+        drop(selection);
+
+        let found = difference(&report, &data, &design, horizon);
+        assert_eq!(found.is_some(), cfg!(debug_assertions), "{bug}");
     }
 }
 

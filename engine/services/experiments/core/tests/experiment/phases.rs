@@ -1,9 +1,9 @@
 //! Ramps, derived events, segments and anonymous ids.
 
 use crate::data::{DAY, Data, HOUR, Line, assert_close, design, plan};
+use holdfast_events::{Kind, read_with_attributes};
 use holdfast_experiment::{
     Admission, Design, Exposed, Horizon, Report, Timeline,
-    events::{Kind, read_with_attributes},
     report::{Decision, Status},
 };
 use serde_json::{Value, json};
@@ -128,7 +128,9 @@ fn invalid_ramps_and_events_are_rejected() {
             "not supported with `cluster`",
         ),
     ] {
-        let found = Design::read(&plan(&changes).to_string()).unwrap_err();
+        let found = Design::read(&plan(&changes).to_string())
+            .unwrap_err()
+            .to_string();
         assert!(found.contains(error), "{changes}: {found}");
     }
 }

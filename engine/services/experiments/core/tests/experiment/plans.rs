@@ -198,3 +198,11 @@ fn mutated_plans_never_panic_and_accepted_ones_round_trip() {
     }
     assert!(accepted > 500, "{accepted}");
 }
+
+#[test]
+fn a_span_is_serialized_with_one_unit() {
+    for (text, json) in [("1h30m", "90m"), ("1w 1d", "8d"), ("2000ms", "2s")] {
+        let span: holdfast_experiment::Span = text.parse().expect(text);
+        assert_eq!(serde_json::to_value(span).expect(text), json);
+    }
+}

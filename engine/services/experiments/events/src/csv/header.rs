@@ -6,7 +6,8 @@ use crate::{
     columns::{Field, Layout},
     parse_time,
 };
-use holdfast_tabular::{Ending, Extent, Line, Separators, Splitter, top_lines, trim};
+use holdfast_tabular::{Extent, Line, Separators, Splitter, top_lines, trim};
+use holdfast_text::Ending;
 
 /// The maximum number of columns in a header, as in a spreadsheet.
 const MAX_COLUMNS: usize = 16_384;

@@ -11,8 +11,9 @@ use crate::{
 };
 use header::Header;
 use holdfast_tabular::{
-    Cell, Ending, Form, Mark, Separators, Splitter, Stop, Window, is_empty_line, line_breaks, trim,
+    Cell, Form, Mark, Separators, Splitter, Stop, is_empty_line, line_breaks, trim,
 };
+use holdfast_text::{Ending, Window};
 use std::io::BufRead;
 
 const OPEN_QUOTE: &str =

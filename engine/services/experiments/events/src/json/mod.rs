@@ -10,8 +10,9 @@ use crate::{
 };
 
 use cursor::{Cursor, Member, Nesting, Reached, Stop, Type, embedded};
-use holdfast_money::text::key;
-use holdfast_tabular::{Ending, Mark, line_breaks, trim};
+use holdfast_tabular::{Mark, line_breaks, trim};
+use holdfast_text::Ending;
+use holdfast_text::key;
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},

@@ -13,7 +13,8 @@ use crate::{
 };
 use counts::Count;
 use error::{TimeError, TimeErrorKind};
-use holdfast_money::table::{DateOrder, Day};
+use holdfast_money::table::Day;
+use holdfast_tabular::DateOrder;
 use jiff::{
     Timestamp,
     civil::DateTime,

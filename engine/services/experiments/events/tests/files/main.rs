@@ -144,7 +144,11 @@ fn encodings_are_detected() {
             .chain(units())
             .flat_map(u16::to_le_bytes)
             .collect(),
-        units().flat_map(u16::to_be_bytes).collect(),
+        [0xFEFF]
+            .into_iter()
+            .chain(units())
+            .flat_map(u16::to_be_bytes)
+            .collect(),
         encoding_rs::WINDOWS_1252.encode(&text).0.into_owned(),
     ] {
         let (rows, _) = run(Kind::Events, &mut bytes.as_slice(), &Options::default()).unwrap();

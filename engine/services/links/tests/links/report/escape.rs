@@ -1,10 +1,8 @@
 //! No text of a site can change the form of a report: what was written is read back, as text.
 
 use crate::report::sample;
-use holdfast_links::{
-    LinkResult, Verdict,
-    report::{Format, Report, ReportOptions},
-};
+use holdfast_links::report::{Format, Report, ReportOptions};
+use holdfast_links_state::{job::LinkResult, verdict::Verdict};
 use html5gum::{DefaultEmitter, Token, Tokenizer};
 use proptest::prelude::*;
 use quick_xml::{Reader, events::Event};
@@ -75,7 +73,7 @@ prop_compose! {
         link.source = has_source.then_some(source);
         link.line = line;
         link.final_url = verdict.map(|_| moved.clone());
-        link.redirects.push(holdfast_links::Redirect { url: raw.clone(), status: 302, to: moved });
+        link.redirects.push(holdfast_links_state::job::Redirect { url: raw.clone(), status: 302, to: moved });
         (link.element, link.text, link.raw, link.reason, link.detail) = (element, text, raw, reason, detail);
         link.verdict = verdict;
         if verdict == Some(Verdict::Unverifiable) {

@@ -1,10 +1,9 @@
 //! Golden files: what each format says about the sample.
 
 use crate::report::sample;
-use holdfast_links::report::{
-    Change, Comparison, ComparisonCounts, Format, NotCompared, Report, ReportOptions, Totals,
-};
-use holdfast_links::{Status, Verdict};
+use holdfast_links::report::{Format, Report, ReportOptions, Totals};
+use holdfast_links_state::compare::{Change, Comparison, ComparisonCounts, NotCompared};
+use holdfast_links_state::{job::Status, verdict::Verdict};
 
 /// The sample with a comparison.
 fn write(format: Format, options: &ReportOptions) -> String {

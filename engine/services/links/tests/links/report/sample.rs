@@ -1,7 +1,9 @@
 //! A job with every verdict.
 
-use holdfast_links::{
-    CheckJob, JobId, JobOptions, LinkResult, Redirect, Status, Timings, Verdict, report::Totals,
+use holdfast_links::report::Totals;
+use holdfast_links_state::{
+    job::{CheckJob, JobId, JobOptions, LinkResult, Redirect, Status, Timings},
+    verdict::Verdict,
 };
 use holdfast_web::LinkKind;
 

@@ -2,7 +2,7 @@
 
 use crate::report::sample;
 use holdfast_links::report::{Format, Report, ReportOptions};
-use holdfast_links::{LinkResult, Verdict};
+use holdfast_links_state::{job::LinkResult, verdict::Verdict};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -1,10 +1,8 @@
 //! Bounds and grouping: what does not grow with the number of results, and what belongs together.
 
 use crate::report::sample;
-use holdfast_links::{
-    LinkResult, Verdict,
-    report::{Format, Report, ReportOptions},
-};
+use holdfast_links::report::{Format, Report, ReportOptions};
+use holdfast_links_state::{job::LinkResult, verdict::Verdict};
 
 fn dead(id: u64, page: &str, target: &str) -> LinkResult {
     let mut link = sample::link(id, Some(page), target);

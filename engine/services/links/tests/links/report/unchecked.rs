@@ -1,10 +1,8 @@
 //! External links that were not checked appear in every report.
 
 use crate::report::sample;
-use holdfast_links::{
-    LinkResult, Verdict,
-    report::{Format, Report, ReportOptions},
-};
+use holdfast_links::report::{Format, Report, ReportOptions};
+use holdfast_links_state::{job::LinkResult, verdict::Verdict};
 
 /// The reason and target of unverifiable links, and whether a report lists them.
 const LINKS: [(&str, &str, bool); 8] = [

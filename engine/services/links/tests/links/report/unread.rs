@@ -1,9 +1,10 @@
 //! The text report counts the pages of the checked sites that were not read.
 
 use crate::report::sample;
-use holdfast_links::{
-    JobOptions, LinkResult, Verdict,
-    report::{Format, Report, ReportOptions},
+use holdfast_links::report::{Format, Report, ReportOptions};
+use holdfast_links_state::{
+    job::{JobOptions, LinkResult},
+    verdict::Verdict,
 };
 
 /// Returns whether a page that robots.txt disallows counts as not read. The job starts at three sites, of which the last

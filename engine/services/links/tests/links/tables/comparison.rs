@@ -2,10 +2,12 @@
 //! same for the counts and for the list.
 
 use crate::tables::world::{Resource, Web, World, run};
-use holdfast_links::{
-    Command, JobId, JobOptions, LinkResult, NewJob, Status, Verdict,
+use holdfast_links_state::{
+    command::{Command, NewJob},
+    compare::{Comparison, ComparisonCounts, NotCompared},
+    job::{JobId, JobOptions, LinkResult, Status},
     query::{self, Filter},
-    report::{Comparison, ComparisonCounts, NotCompared},
+    verdict::Verdict,
 };
 use rand_chacha::{
     ChaCha8Rng,

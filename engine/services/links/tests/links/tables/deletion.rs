@@ -1,7 +1,11 @@
 //! A deleted job is out of sight at once, and its rows go in pieces.
 
 use crate::tables::world::{Resource, Web, World, run};
-use holdfast_links::{Command, JobOptions, LinksError, NewJob, Outcome, Status, query};
+use holdfast_links_state::{
+    command::{Command, LinksError, NewJob, Outcome},
+    job::{JobOptions, Status},
+    query,
+};
 
 const START: &str = "http://site.test/";
 /// What one command removes at most.

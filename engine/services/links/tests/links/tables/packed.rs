@@ -1,7 +1,12 @@
 //! Working links have no rows from data version 31 on. The results must be those of a row per link.
 
 use crate::tables::world::{Resource, Web, World, run};
-use holdfast_links::{Command, JobId, LinkResult, NewJob, Verdict, query};
+use holdfast_links_state::{
+    command::{Command, NewJob},
+    job::{JobId, LinkResult},
+    query,
+    verdict::Verdict,
+};
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{Rng, SeedableRng},

@@ -2,7 +2,11 @@
 //! asked for once.
 
 use crate::tables::world::{Resource, Web, World, run};
-use holdfast_links::{Command, JobOptions, MAX_REDIRECTS, NewJob, Status, Verdict};
+use holdfast_links_state::{
+    command::{Command, MAX_REDIRECTS, NewJob},
+    job::{JobOptions, Status},
+    verdict::Verdict,
+};
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{Rng, SeedableRng},

@@ -1,7 +1,10 @@
 //! Resuming a job, before and after the log records data version 29.
 
 use crate::tables::world::{Resource, Web, World, run};
-use holdfast_links::{Command, JobId, NewJob, Status};
+use holdfast_links_state::{
+    command::{Command, NewJob},
+    job::{JobId, Status},
+};
 use holdfast_web::LinkKind;
 
 const START: &str = "http://site.test/";

@@ -1,9 +1,15 @@
 //! A log, an outbox, and a web that is plain data.
 
 use holdfast_host::{Disk, Host, UnixTime, tokio_host};
-use holdfast_links::{
-    CheckJob, Checked, Command, Found, FoundTarget, JobId, LinkResult, Links, LinksError,
-    MAX_REDIRECTS, Onward, Outcome, PackedLinks, Redirect, Task, Timings, Verdict, query,
+use holdfast_links_state::{
+    command::{
+        Checked, Command, Found, FoundTarget, LinksError, MAX_REDIRECTS, Onward, Outcome, Task,
+    },
+    job::{CheckJob, JobId, LinkResult, Redirect, Timings},
+    packed::PackedLinks,
+    query,
+    service::Links,
+    verdict::Verdict,
 };
 use holdfast_replica::{DiskCommand, DiskMachine};
 use holdfast_tables::{End, Reader, Services, SqlError, Tables, TablesOptions};
@@ -49,7 +55,7 @@ enum Call {
 enum Reply {
     Done(Vec<u8>),
     Replayed(Vec<u8>),
-    Refused(Vec<u8>),
+    Rejected(Vec<u8>),
     KeyReused,
     Unknown,
     Failed(String),
@@ -106,10 +112,9 @@ impl<'d> World<'d> {
         let options = TablesOptions {
             path: PathBuf::from(name),
             cache_kib: 1024,
-            mutant: None,
             witness: None,
         };
-        let services = Services::new().with(Links::default()).with(PackedLinks);
+        let services = Services::new().with(Links).with(PackedLinks);
         let rng = ChaCha8Rng::seed_from_u64(7);
         let tables = Tables::open(disk, NOW, services, options, rng).expect("it opens");
         let mut world = World {
@@ -154,7 +159,7 @@ impl<'d> World<'d> {
         });
         match reply {
             Reply::Done(outcome) => Ok(postcard::from_bytes(&outcome).expect("an outcome")),
-            Reply::Refused(rejection) => Err(postcard::from_bytes(&rejection).expect("a refusal")),
+            Reply::Rejected(rejection) => Err(postcard::from_bytes(&rejection).expect("a refusal")),
             other => panic!("{other:?}"),
         }
     }
