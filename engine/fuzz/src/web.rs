@@ -46,7 +46,7 @@ pub fn sitemap(input: &[u8]) -> Option<()> {
 pub fn warc(input: &[u8]) -> Option<()> {
     for record in warc::Reader::new(input).ok()? {
         let record = record.ok()?;
-        record.fault();
+        let _ = record.validate();
         record.to_bytes();
         if let Some(message) = record.message() {
             message.unchunked();

@@ -65,12 +65,11 @@ impl<K: Ord + Clone, V: Clone> Server<K, V> {
 
     /// Returns the values of a key and the causal context for the next write.
     pub fn get(&self, key: &K) -> (Vec<&V>, Clock<u64>) {
-        self.keys
-            .get(key)
-            .map_or_else(Default::default, |siblings| {
-                let values = siblings.values().iter().map(|(_, value)| value);
-                (values.collect(), siblings.context())
-            })
+        let Some(siblings) = self.keys.get(key) else {
+            return Default::default();
+        };
+        let values = siblings.values().iter().map(|(_, value)| value);
+        (values.collect(), siblings.context())
     }
 
     /// Writes a value, replacing those covered by `context`. Returns its dot.

@@ -36,9 +36,11 @@ pub fn encode<N: Ord + Clone + Serialize>(key: &[u8], clock: &Clock<N>) -> Strin
 
 /// Decodes a token that was issued for `key`.
 pub fn decode<N: Ord + DeserializeOwned>(key: &[u8], token: &str) -> Result<Clock<N>, TokenError> {
-    let is_long = token.len() > MAX_TOKEN_LEN;
-    let bytes = BASE64.decode(token).ok().filter(|_| !is_long);
-    let bytes = bytes.ok_or(TokenError::Corrupt)?;
+    if token.len() > MAX_TOKEN_LEN {
+        return Err(TokenError::Corrupt);
+    }
+
+    let bytes = BASE64.decode(token).map_err(|_| TokenError::Corrupt)?;
     let (bytes, of_key) = bytes.split_last_chunk::<4>().ok_or(TokenError::Corrupt)?;
     let (bytes, sum) = bytes.split_last_chunk::<4>().ok_or(TokenError::Corrupt)?;
     if crc32c::crc32c(bytes) != u32::from_le_bytes(*sum) {

@@ -67,7 +67,10 @@ impl Document {
         let Some(id) = anchor.unit else {
             return Some(self.length(&anchor.target));
         };
-        let client = self.number(id.client).filter(|_| self.has(id))?;
+        if !self.has(id) {
+            return None;
+        }
+        let client = self.number(id.client)?;
         let number = self.clients[client as usize].find(id.clock);
         let own = &self.items[number as usize];
         if own.list == NONE {

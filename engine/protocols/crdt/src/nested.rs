@@ -232,10 +232,10 @@ impl<'a> Input<'a> {
         let shape = match (tag.as_str(), node["name"].as_str()) {
             (Some("value"), _) => {
                 check_fields(node, "a wrapped value", &[TAG, "value"])?;
-                return node.get("value").map_or_else(
-                    || invalid("`value` is missing"),
-                    |value| Ok(Input::Value(value)),
-                );
+                return match node.get("value") {
+                    Some(value) => Ok(Input::Value(value)),
+                    None => invalid("`value` is missing"),
+                };
             }
             (Some("array"), None) => Shape::Array,
             (Some("map"), None) => Shape::Map,

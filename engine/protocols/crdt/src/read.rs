@@ -182,9 +182,10 @@ impl Document {
     pub fn read(&self, target: &TypeRef, shape: Option<Shape<'_>>) -> Option<Content> {
         let Some(number) = self.find_type(target) else {
             // A root type that was never created reads as empty.
-            return shape
-                .filter(|_| matches!(target, TypeRef::Root(_)))
-                .map(Content::empty);
+            return match target {
+                TypeRef::Root(_) => shape.map(Content::empty),
+                TypeRef::Unit(_) => None,
+            };
         };
         let known = match target {
             TypeRef::Root(_) => shape.unwrap_or_else(|| self.guess(number)),

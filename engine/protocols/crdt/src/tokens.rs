@@ -89,12 +89,16 @@ impl Document {
     /// Returns a member's current value, if it is a plain value.
     fn value_of(&self, list: u32) -> Option<Any> {
         let last = self.lists[list as usize].last;
-        let item = self.items.get(last as usize).filter(|_| last != NONE)?;
-        let is_value = item.kind == Kind::Any;
-        is_value.then(|| {
-            Any::read(&mut Reader(self.bytes_of(item)))
-                .expect("content was validated when it was decoded")
-        })
+        if last == NONE {
+            return None;
+        }
+        let item = self.items.get(last as usize)?;
+        if item.kind != Kind::Any {
+            return None;
+        }
+
+        let value = Any::read(&mut Reader(self.bytes_of(item)));
+        Some(value.expect("content was validated when it was decoded"))
     }
 
     fn author_values(&self, map: &str, path: &[Value]) -> Vec<Any> {
@@ -258,14 +262,12 @@ impl Edit<'_> {
     /// Returns the name under which a member is stored. A Yjs client may have written a lone surrogate where `name` has
     /// U+FFFD.
     fn stored_name(&self, map: &str, name: &str) -> String {
-        let mut members = self.document().members_from(map, name);
-        let stored = name
-            .contains(char::REPLACEMENT_CHARACTER)
-            .then(|| members.next());
-        stored
-            .flatten()
-            .map_or(name, |(stored, _)| stored)
-            .to_owned()
+        if name.contains(char::REPLACEMENT_CHARACTER)
+            && let Some((stored, _)) = self.document().members_from(map, name).next()
+        {
+            return stored.to_owned();
+        }
+        name.to_owned()
     }
 
     pub(crate) fn write_member(&mut self, map: &str, name: &str, value: &Any) {

@@ -26,11 +26,12 @@ impl AddressVotes {
         }
         self.votes.push((source, seen));
         let agree = self.votes.iter().filter(|(_, other)| *other == seen);
-        let is_new = agree.count() >= MAJORITY && self.known != Some(seen);
-        is_new.then(|| {
-            self.known = Some(seen);
-            seen
-        })
+        if agree.count() < MAJORITY || self.known == Some(seen) {
+            return None;
+        }
+
+        self.known = Some(seen);
+        Some(seen)
     }
 
     /// Returns the heap usage in bytes.

@@ -147,7 +147,11 @@ impl<A: Endpoint> Pacer<A> {
     pub fn take_due(&mut self, now: Nanos) -> Option<Waiting<A>> {
         self.last_used = now;
         let first = self.waiting.first_entry()?;
-        (first.key().0 <= now).then(|| first.remove())
+        let (due, _) = *first.key();
+        if due > now {
+            return None;
+        }
+        Some(first.remove())
     }
 
     /// Returns the heap usage in bytes, excluding B-tree overhead.

@@ -344,23 +344,19 @@ impl<A: Endpoint> Torrent<A> {
         // Peers from the same source are contiguous.
         let source_of = |peer: &Peer<A>| Source::of(peer.address.ip_address());
         let first = self.peers.partition_point(|p| source_of(p) < source);
-        let same = self.peers[first..]
+        let same_source = self.peers[first..]
             .iter()
-            .take_while(|p| source_of(p) == source);
-        let (count, oldest) = same
-            .enumerate()
-            .map(|(i, peer)| (peer.expires, first + i))
-            .fold((0, None), |(count, oldest), next| {
-                (
-                    count + 1,
-                    Some(oldest.map_or(next, |oldest| next.min(oldest))),
-                )
-            });
-        if let Some((_, oldest)) = oldest.filter(|_| count >= limits.peers_per_network) {
-            return Some(oldest);
+            .take_while(|p| source_of(p) == source)
+            .count();
+        if same_source > 0 && same_source >= limits.peers_per_network {
+            return (first..first + same_source).min_by_key(|index| self.peers[*index].expires);
         }
+
         let count = self.peers.len();
-        (count >= limits.peers_per_torrent).then(|| rng.random_range(0..count))
+        if count < limits.peers_per_torrent {
+            return None;
+        }
+        Some(rng.random_range(0..count))
     }
 
     fn sweep(&mut self, now: Nanos) {

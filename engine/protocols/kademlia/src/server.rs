@@ -7,8 +7,8 @@ use crate::{
     Id, Node, item,
     krpc::{
         Call, Contact, ContactV4, ContactV6, Contacts, DATAGRAM_LIMIT_BYTES, Endpoint, ErrorCode,
-        ErrorReply, ITEM_REPLY_LIMIT_BYTES, Message, MutablePut, Put, Query, REPLY_LIMIT_BYTES,
-        Reply, Scrape, TooLong, Want,
+        ErrorReply, ITEM_REPLY_LIMIT_BYTES, Message, Put, Query, REPLY_LIMIT_BYTES, Reply, Scrape,
+        TooLong, Want,
     },
     output::Outbox,
     peers::{Announcement, SAMPLE_LIMIT},
@@ -235,9 +235,10 @@ impl<A: Endpoint> Node<A> {
 
 /// Returns the target of the item in a put.
 fn target_of(put: &Put<'_>) -> Id {
-    let of_key = |mutable: MutablePut<'_>| item::mutable_target(mutable.key, mutable.salt);
-    put.mutable
-        .map_or_else(|| item::immutable_target(put.value), of_key)
+    match put.mutable {
+        Some(mutable) => item::mutable_target(mutable.key, mutable.salt),
+        None => item::immutable_target(put.value),
+    }
 }
 
 /// Contacts of the other family.

@@ -71,7 +71,8 @@ impl Shares {
             let farthest = distances.fold(farthest, Distance::max);
             worst = worst.max((run.len() + others, farthest));
         }
-        let victim = worst.1.from(own);
+        let (_, farthest) = worst;
+        let victim = farthest.from(own);
         (victim != candidate).then_some(victim)
     }
 }

@@ -147,12 +147,10 @@ impl Raft {
         }
         let prev_index = progress.next - 1;
         // The log does not record the membership before its first entry, so send a snapshot, which does.
-        let needs_members = prev_index == 0 && self.has_changed;
-        let prev_term = self
-            .log
-            .retained_term_at(prev_index)
-            .filter(|_| !needs_members);
-        let Some(prev_term) = prev_term else {
+        if prev_index == 0 && self.has_changed {
+            return self.send_snapshot(at);
+        }
+        let Some(prev_term) = self.log.retained_term_at(prev_index) else {
             return self.send_snapshot(at);
         };
         let full = progress.mode == Mode::Replicate && progress.is_window_full();

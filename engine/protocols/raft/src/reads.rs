@@ -113,7 +113,10 @@ impl Reads {
     }
 
     pub fn lease_start(&self) -> Option<Nanos> {
-        self.lease_start.filter(|_| !self.lease_void)
+        if self.lease_void {
+            return None;
+        }
+        self.lease_start
     }
 
     /// Voids the lease for the rest of this term.

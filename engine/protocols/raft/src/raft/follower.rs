@@ -25,15 +25,13 @@ impl Raft {
                 last,
                 last_term,
                 round,
-            } => self.handle_quiesce(
-                now,
-                from,
-                EntryId {
+            } => {
+                let last = EntryId {
                     index: last,
                     term: last_term,
-                },
-                round,
-            ),
+                };
+                self.handle_quiesce(now, from, last, round);
+            }
             Body::Heartbeat { commit, round } => {
                 self.unquiesce();
                 self.record_leader_contact(now, from);

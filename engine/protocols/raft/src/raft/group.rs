@@ -139,8 +139,10 @@ impl Raft {
         let applied = self.log.applied;
         // Each entry holds the whole configuration, so only the last change matters.
         let last = self.log.range(before + 1, applied).rev().find_map(|entry| {
-            let change = GroupChange::is_marked(&entry.payload).then(|| GroupChange::of(entry));
-            Some((entry.index, change??))
+            if !GroupChange::is_marked(&entry.payload) {
+                return None;
+            }
+            Some((entry.index, GroupChange::of(entry)?))
         });
         if let Some((index, change)) = last {
             self.has_changed = true;

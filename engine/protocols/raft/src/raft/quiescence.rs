@@ -138,8 +138,12 @@ impl Raft {
     /// Records the start of a heartbeat round. `is_quiesce` is whether the round requests quiescence.
     pub(crate) fn record_quiesce_round(&mut self, round: u64, is_quiesce: bool) {
         if let Some(quiescence) = &mut self.quiescence {
-            // The first round is retained, so that a follower whose replies lag by a round still counts as agreeing.
-            quiescence.since = is_quiesce.then(|| quiescence.since.unwrap_or(round));
+            if is_quiesce {
+                // The first round is retained, so that a follower whose replies lag by a round still counts as agreeing.
+                quiescence.since.get_or_insert(round);
+            } else {
+                quiescence.since = None;
+            }
         }
     }
 
