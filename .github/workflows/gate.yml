@@ -14,7 +14,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
-  # Empty after a first or forced push. Everything runs then.
+  # Empty after a first or forced push. All seeds run then.
   BASE: ${{ github.event.pull_request.base.sha || (!github.event.created && !github.event.forced && github.event.before) || '' }}
 
 jobs:
@@ -23,18 +23,10 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
       - uses: ./.github/actions/setup
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-      - uses: actions/setup-node@v6
-        with:
-          node-version: "26"
       - uses: taiki-e/install-action@nextest
       # Without --strict: a hosted runner has no ../shared/data, and is not root.
-      - run: cargo xtask test --all --apt ${BASE:+--since "$BASE"}
+      - run: cargo xtask test
 
   lint:
     runs-on: ubuntu-24.04

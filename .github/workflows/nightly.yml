@@ -1,4 +1,4 @@
-# Fresh seeds, and everything that the gate may leave out. Fix a failing seed and keep it in scenarios/regressions.
+# Fresh seeds, and everything that the gate leaves out. Fix a failing seed and keep it in scenarios/regressions.
 name: nightly
 
 on:
@@ -54,7 +54,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: cargo xtask simulate --gate
+      - run: cargo xtask simulate --gate --rerun
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:
@@ -75,6 +75,18 @@ jobs:
           node-version: "26"
       - uses: taiki-e/install-action@nextest
       - run: PROPTEST_RNG_SEED=$GITHUB_RUN_ID cargo xtask test --all --apt
+
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: cargo xtask lint --strict --all
 
   testbed:
     runs-on: ubuntu-24.04

@@ -20,8 +20,8 @@ impl Words {
     pub(crate) fn figures(self, comparison: &Comparison, strategy: &Way) -> Figures {
         comparison.figures(strategy, |copies| match self {
             Words::All => true,
-            Words::Rare => copies < comparison.wanted,
-            Words::Common => copies >= comparison.wanted,
+            Words::Rare => copies < comparison.target_results,
+            Words::Common => copies >= comparison.target_results,
         })
     }
 
@@ -35,7 +35,7 @@ impl Words {
 
     /// Returns the group's name with its number of searches.
     pub(crate) fn title(self, comparison: &Comparison) -> String {
-        let target = comparison.wanted;
+        let target = comparison.target_results;
         let name = match self {
             Words::All => "All words".to_owned(),
             Words::Rare => format!("Rare words, fewer than {target} copies"),
@@ -184,11 +184,11 @@ fn first_result_times<'a>(
         .ways
         .iter()
         .take(1)
-        .flat_map(|strategy| &strategy.answers);
+        .flat_map(|strategy| &strategy.outcomes);
     let all = comparison
         .matches
         .iter()
-        .zip(&strategy.answers)
+        .zip(&strategy.outcomes)
         .zip(flooded);
     all.filter(|(_, flooded)| flooded.results > 0)
         .map(|((copies, outcome), _)| (*copies, outcome.first_ms))
@@ -218,12 +218,12 @@ pub fn text(comparison: &Comparison) -> String {
     let unit = "messages per node and hour";
     let mut maintenance = Table::new(&[("way", Align::Left), (unit, Align::Right)]);
     for strategy in &comparison.ways {
-        maintenance.row(vec![strategy.name.clone(), count(strategy.upkeep)]);
+        maintenance.row(vec![strategy.name.clone(), count(strategy.maintenance)]);
     }
     format!(
         "{out}\nMaintenance traffic\n{maintenance}\nTimes are medians; the other figures are means. A search is satisfied \
          if it returned {} results, or all that exist.\n",
-        comparison.wanted
+        comparison.target_results
     )
 }
 
@@ -245,7 +245,7 @@ pub(crate) mod tests {
         };
         let strategy = |name: &str, outcomes: [(u32, u32, u32); 5]| Way {
             name: name.into(),
-            answers: outcomes.map(outcome).into(),
+            outcomes: outcomes.map(outcome).into(),
             ..Way::default()
         };
         let flooding = [
@@ -263,7 +263,7 @@ pub(crate) mod tests {
             (0, 40, 200),
         ];
         Comparison {
-            wanted: 50,
+            target_results: 50,
             matches: vec![1, 3, 50, 200, 450],
             ways: vec![strategy("flooding", flooding), strategy("thrifty", thrifty)],
             ..Comparison::default()

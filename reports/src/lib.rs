@@ -27,8 +27,7 @@ pub enum ReportError {
     #[cfg(feature = "polars")]
     #[error("cannot aggregate the records: {0}")]
     Frame(#[from] polars::error::PolarsError),
-    /// Never returned: writing Parquet fails only with [`Io`](Self::Io).
-    #[cfg(feature = "parquet")]
+    /// The records could not be encoded.
     #[error("cannot write the records as Parquet: {0}")]
     Parquet(#[from] parquet::errors::ParquetError),
     /// A file could not be written or read.

@@ -21,7 +21,6 @@ pub const PERCENTILES: [f64; 6] = [10.0, 25.0, 50.0, 75.0, 90.0, 99.0];
 
 /// The statistics of a set of requests.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Statistics {
     /// The number of requests.
     pub requests: u64,
@@ -33,7 +32,6 @@ pub struct Statistics {
 
 /// The statistics of one value of the setting, over all seeds.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Series {
     /// The value.
     pub value: String,

@@ -89,12 +89,6 @@ class Upgrade:
         self.nodes = [Node(id, directory, addresses) for id in (1, 2, 3)]
         self.stop = threading.Event()
         services = workloads(site)
-        # A service that the old release lacks is unavailable until the last node is upgraded.
-        self.expected_alarms = set(IGNORED_ALARMS)
-        if subprocess.run([old, "bank", "--help"], capture_output=True).returncode:
-            del services["bank"]
-            # That release also has the earlier text analysis, which is reported after the upgrade.
-            self.expected_alarms.add("search-stuck")
         self.writers = [Writer(name, workload, self.nodes, self.stop) for name, workload in services.items()]
 
     def check_failures(self) -> None:
@@ -122,7 +116,7 @@ class Upgrade:
     def check_alarms(self) -> None:
         for node in self.nodes:
             alarms = node.get("/v1/status").get("alarms", [])
-            if any(alarm["name"] not in self.expected_alarms for alarm in alarms):
+            if any(alarm["name"] not in IGNORED_ALARMS for alarm in alarms):
                 raise Retry(f"{node} has alarms: {alarms}")
 
     def check_digests(self) -> None:
@@ -171,7 +165,8 @@ class Upgrade:
     def verify(self, writer: Writer, since: float) -> None:
         for write in [write for write in writer.writes if write.started > since]:
             for node in [write.node] if writer.name in NODE_LOCAL else running(self.nodes):
-                self.poll(partial(write.check, node))
+                for read in write.check:
+                    self.poll(partial(read.verify, node))
             write.verified = True
 
     def read_back(self) -> None:

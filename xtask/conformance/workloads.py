@@ -6,14 +6,12 @@ import json
 import struct
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 from cluster import Failure, Json, Node, Retry
-
-Check = Callable[[Node], None]
-Workload = Callable[[Node, int], Check]
 
 MODEL = Path(__file__).resolve().parents[2] / "engine/node/demo/ranker.onnx"
 MODEL_WEIGHT = struct.pack("<f", 1.5)
@@ -69,24 +67,28 @@ def matches(actual: Json, expected: Json) -> bool:
     return bool(actual == expected)
 
 
+@dataclass
+class Read:
+    """A GET, or a POST of `body`, with the expected response. Results of background work only match `eventually`."""
+
+    path: str
+    expected: Json
+    body: Json
+    eventually: bool
+
+    def verify(self, node: Node) -> None:
+        actual = node.request("POST" if self.body else "GET", self.path, self.body)
+        if not matches(actual, self.expected):
+            message = f"{node}: {self.path}: expected {self.expected!r:.200}, got {actual!r:.400}"
+            raise Retry(message) if self.eventually else Failure(message)
+
+
+Check = list[Read]
+Workload = Callable[[Node, int], Check]
+
+
 def expect(path: str, expected: Json, body: Json = None, *, eventually: bool = False) -> Check:
-    """Checks the response to a GET, or to a POST of `body`. Results of background work only match `eventually`."""
-
-    def check(node: Node) -> None:
-        actual = node.request("POST" if body else "GET", path, body)
-        if not matches(actual, expected):
-            message = f"{node}: {path}: expected {expected!r:.200}, got {actual!r:.400}"
-            raise Retry(message) if eventually else Failure(message)
-
-    return check
-
-
-def both(first: Check, second: Check) -> Check:
-    def check(node: Node) -> None:
-        first(node)
-        second(node)
-
-    return check
+    return [Read(path, expected, body, eventually)]
 
 
 def value(n: int) -> str:
@@ -138,7 +140,7 @@ def invoices(node: Node, n: int) -> Check:
     invoice = node.request("POST", "/v1/invoices", draft)
     expected = {"number": invoice["number"], "payable": invoice["payable"], "document": {"lines": [{"name": value(n)}]}}
     booked = expect("/v1/invoices/tasks", {"items": []}, eventually=True)
-    return both(expect(f"/v1/invoices/{invoice['id']}", expected), booked)
+    return expect(f"/v1/invoices/{invoice['id']}", expected) + booked
 
 
 def payouts(node: Node, n: int) -> Check:
@@ -169,7 +171,7 @@ def experiments(node: Node, n: int) -> Check:
     node.request("POST", "/v1/experiments/events", [event])
     query = {"sql": f"SELECT event FROM experiment_events WHERE unit = 'user-{n}'"}
     stored = expect("/v1/columns/sql", {"rows": [["click"]]}, query)
-    return both(expect(f"/v1/experiments/plan-{n}", {"plan": plan}), stored)
+    return expect(f"/v1/experiments/plan-{n}", {"plan": plan}) + stored
 
 
 def models(node: Node, n: int) -> Check:

@@ -134,7 +134,7 @@ impl Program {
 }
 
 /// Lists the scenarios that a package declares.
-fn scenarios(package: &Package) -> impl Iterator<Item = &str> {
+pub(crate) fn scenarios(package: &Package) -> impl Iterator<Item = &str> {
     let names = package.metadata["scenarios"].as_array();
     names.into_iter().flatten().filter_map(|name| name.as_str())
 }

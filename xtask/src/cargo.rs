@@ -22,6 +22,21 @@ pub(crate) fn members(root: &Path) -> Result<Vec<Package>, XtaskError> {
     Ok(metadata.exec()?.packages)
 }
 
+/// Returns the package that the user has named.
+pub(crate) fn find<'a>(packages: &'a [Package], name: &str) -> Result<&'a Package, XtaskError> {
+    let package = packages.iter().find(|package| *package.name == *name);
+    package.ok_or_else(|| {
+        XtaskError::Usage(format!(
+            "package `{name}` not found; use the name in its Cargo.toml, such as holdfast-kv"
+        ))
+    })
+}
+
+/// Returns whether `test` and `lint` compile a package without `--all`. The others set `package.metadata.default-build = false`.
+pub(crate) fn is_in_default_build(package: &Package) -> bool {
+    package.metadata["default-build"] != false
+}
+
 /// Lists each package in the dependency tree that `options` select, as `name vX.Y.Z` and its features.
 pub(crate) fn tree(
     root: &Path,

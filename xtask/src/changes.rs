@@ -12,7 +12,7 @@ use std::process::Command;
 const NODE: &str = "holdfast-node";
 const SCENARIOS: &str = "holdfast-scenarios";
 /// These packages depend on all services or all scenarios, of which a scenario or a suite uses only some.
-const AGGREGATES: [&str; 3] = [NODE, "holdfast-client", SCENARIOS];
+const AGGREGATES: [&str; 2] = [NODE, SCENARIOS];
 /// Packages that can change the result of any test or seed. The last one holds the files that scenarios share.
 const GLOBAL: [&str; 4] = ["xtask", cargo::FEATURES, "holdfast-fixtures", SCENARIOS];
 /// Scenarios that run all services.
@@ -117,11 +117,15 @@ impl Changes {
         self.packages.iter().find(|package| *package.name == *name)
     }
 
-    /// Returns the directory in `engine/services` that contains a package, unless it is a core crate, which needs no node.
+    /// Returns the name of the service or store that contains a package, unless it is a core crate, which needs no node.
     fn service_of<'a>(&self, package: &'a Package) -> Option<&'a str> {
-        let services = self.root.join("engine/services");
-        let below = directory(package).strip_prefix(services).ok()?;
-        let service = below.iter().next()?.to_str()?;
+        let path = directory(package).strip_prefix(&self.root).ok()?;
+        let parts = Vec::from_iter(path.iter().filter_map(|part| part.to_str()));
+        let (["engine", "services", service, ..] | ["engine", service @ ("kv" | "blobs"), ..]) =
+            parts[..]
+        else {
+            return None;
+        };
         (package.metadata["layer"] != "core").then_some(service)
     }
 
@@ -234,7 +238,7 @@ mod tests {
             ("services/invoices/cli/a.rs", "holdfast-invoices", true),
             ("services/invoices/README.md", "holdfast-invoices", true),
             ("services/invoices/README.md", "holdfast-invoice", false),
-            ("services/kv/cli/a.rs", "holdfast-kv-conformance", true),
+            ("kv/cli/a.rs", "holdfast-kv-conformance", true),
             ("node/src/main.rs", "holdfast-clocks", true),
             ("cluster/src/lib.rs", "holdfast-clocks", true),
             ("node/src/main.rs", "holdfast-sql", false),

@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::comparison_aliases::*;
-
 /// The results of all strategies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
@@ -18,8 +16,9 @@ pub struct Comparison {
     /// The number of shared files, counting every copy.
     pub files: u64,
     /// The number of results that satisfy a requester.
-    pub wanted: u32,
-    /// For each search, the number of matching copies. A search is rare if that is less than `wanted`.
+    #[serde(rename = "wanted")]
+    pub target_results: u32,
+    /// For each search, the number of matching copies. A search is rare if that is less than `target_results`.
     pub matches: Vec<u32>,
     /// The strategies. The first is flooding, which is the baseline.
     pub ways: Vec<Way>,
@@ -33,9 +32,11 @@ pub struct Way {
     /// A description in one or two sentences.
     pub about: String,
     /// The messages per node and hour that maintain the strategy's index.
-    pub upkeep: f64,
+    #[serde(rename = "upkeep")]
+    pub maintenance: f64,
     /// The outcome of each search, in the order of [`Comparison::matches`].
-    pub answers: Vec<SearchOutcome>,
+    #[serde(rename = "answers")]
+    pub outcomes: Vec<SearchOutcome>,
 }
 
 /// The cost and results of one search.
@@ -79,8 +80,8 @@ pub struct Figures {
 impl Comparison {
     /// Aggregates a strategy's outcomes over the searches whose number of copies `is_counted` accepts.
     pub fn figures(&self, strategy: &Way, is_counted: impl Fn(u32) -> bool) -> Figures {
-        let flooded = self.ways.first().map_or(&[][..], |first| &first.answers);
-        let all = self.matches.iter().zip(&strategy.answers).zip(flooded);
+        let flooded = self.ways.first().map_or(&[][..], |first| &first.outcomes);
+        let all = self.matches.iter().zip(&strategy.outcomes).zip(flooded);
         let counted: Vec<(u32, &SearchOutcome)> = all
             .filter(|((copies, _), flooded)| flooded.results > 0 && is_counted(**copies))
             .map(|((copies, outcome), _)| (*copies, outcome))
@@ -107,7 +108,7 @@ impl Comparison {
             messages: mean(&|_, outcome| Some((outcome.queries + outcome.replies).into())),
             queries: mean(&|_, outcome| Some(outcome.queries.into())),
             satisfied: mean(&|copies, outcome| {
-                Some(u8::from(outcome.results >= copies.min(self.wanted)).into())
+                Some(u8::from(outcome.results >= copies.min(self.target_results)).into())
             }),
             found: mean(&|copies, outcome| Some(f64::from(outcome.results) / f64::from(copies))),
             hops: mean(&|_, outcome| outcome.hops.map(f64::from)),

@@ -22,7 +22,6 @@ pub fn point_mark(point: &str) -> String {
 
 /// Returns the mark of a branch that logs a warning or an error at `location`, which is `FILE:LINE`. Its count is the
 /// number of times that it ran.
-#[doc(hidden)]
 pub fn branch_mark(location: &str) -> String {
     format!("{BRANCH}{location}")
 }
@@ -36,7 +35,6 @@ pub fn is_coverage_mark(mark: &str) -> bool {
 
 /// Everything that a worker can exercise, as printed by `seeds inventory`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Inventory {
     /// The ids of the HTTP operations.
     pub operations: BTreeSet<String>,
@@ -51,7 +49,6 @@ pub struct Inventory {
 
 /// The parts of an [`Inventory`] that a set of runs did not exercise.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Gaps {
     /// The number of operations in the inventory.
     pub operations: usize,

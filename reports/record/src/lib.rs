@@ -7,14 +7,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub mod comparison;
-mod compat;
 pub mod coverage;
-#[doc(hidden)]
 pub mod log_line;
-#[doc(hidden)]
 pub mod needs;
 mod overlay_summary;
-pub mod text;
 pub mod what_if;
 pub mod worker;
 

@@ -57,9 +57,11 @@ pub struct WalkStep {
     /// The step whose response named this node, or `None` if it was already known.
     pub named_by: Option<u32>,
     /// The time of the query, in milliseconds since the lookup began.
-    pub asked_ms: f64,
+    #[serde(rename = "asked_ms")]
+    pub queried_ms: f64,
     /// The time of the response, or `None` if there was none.
-    pub answered_ms: Option<f64>,
+    #[serde(rename = "answered_ms")]
+    pub responded_ms: Option<f64>,
     /// Whether this step is on the path to the closest node.
     pub is_on_the_way: bool,
 }

@@ -135,12 +135,12 @@ pub struct BenchRow {
     /// Its unit, e.g. `entries/s`.
     pub unit: String,
     /// The name of the baseline, measured in the same way, in the same process or on the same machine.
-    #[serde(default)]
-    pub rival: Option<String>,
+    #[serde(default, rename = "rival")]
+    pub baseline: Option<String>,
     /// The baseline's value, in the same unit.
-    #[serde(default)]
-    pub rival_value: Option<f64>,
-    /// `value / rival_value`.
+    #[serde(default, rename = "rival_value")]
+    pub baseline_value: Option<f64>,
+    /// `value / baseline_value`.
     #[serde(default)]
     pub ratio: Option<f64>,
     /// Caveats for interpreting the numbers.

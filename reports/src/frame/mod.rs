@@ -35,15 +35,6 @@ pub(crate) enum Cells {
     Numbers(Vec<Option<u64>>),
 }
 
-impl Cells {
-    fn len(&self) -> usize {
-        match self {
-            Cells::Text(cells) => cells.len(),
-            Cells::Numbers(cells) => cells.len(),
-        }
-    }
-}
-
 /// A column with its name.
 type Named = (String, Cells);
 
@@ -114,7 +105,7 @@ pub fn write_parquet(records: &[SeedRecord], path: &Path) -> Result<u64, ReportE
 }
 
 pub(crate) fn write_columns(columns: &[Named], path: &Path) -> Result<u64, ReportError> {
-    let bytes = parquet::encode(columns);
+    let bytes = parquet::encode(columns)?;
     std::fs::write(path, &bytes)?;
     Ok(bytes.len() as u64)
 }

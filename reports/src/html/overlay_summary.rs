@@ -115,7 +115,7 @@ fn steps(walk: &Walk) -> String {
     };
     for (number, step) in walk.steps.iter().enumerate() {
         let (x, y) = spot(number);
-        let (class, label) = match step.answered_ms {
+        let (class, label) = match step.responded_ms {
             Some(elapsed_ms) => ("asked", format!("answered after {elapsed_ms:.0} ms")),
             None => ("asked silent", "has not answered".to_owned()),
         };
@@ -124,7 +124,7 @@ fn steps(walk: &Walk) -> String {
              {:.0} ms, {label}</title></circle>",
             number + 1,
             step.position,
-            step.asked_ms
+            step.queried_ms
         );
         if step.is_on_the_way {
             let before = step.named_by.filter(|step| (*step as usize) < number);
@@ -153,7 +153,7 @@ fn ring_caption(overlay: &Portrait) -> String {
         );
     }
     if let Some(walk) = &overlay.walk {
-        let responded = walk.steps.iter().filter(|step| step.answered_ms.is_some());
+        let responded = walk.steps.iter().filter(|step| step.responded_ms.is_some());
         text += &format!(
             " The last lookup: the queried nodes ({}, of which {} responded) are outside the ring, farther out the later; the \
              thick line is the way to the closest node, the dashed one marks the target. Thin lines lead to the contacts \
@@ -340,8 +340,8 @@ mod tests {
         let step = |position, named_by, responded_ms| WalkStep {
             position,
             named_by,
-            asked_ms: 1.0,
-            answered_ms: responded_ms,
+            queried_ms: 1.0,
+            responded_ms,
             is_on_the_way: responded_ms.is_some(),
         };
         Portrait {

@@ -168,7 +168,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
             syn::Item::Impl(item) if !is_excluded(&item.attrs) && !is_formatting(item) => {
                 visit::visit_item_impl(self, item);
             }
-            syn::Item::Mod(item) if !is_excluded(&item.attrs) && item.ident != "compat" => {
+            syn::Item::Mod(item) if !is_excluded(&item.attrs) => {
                 visit::visit_item_mod(self, item);
             }
             syn::Item::Trait(item) => visit::visit_item_trait(self, item),
@@ -258,11 +258,11 @@ fn last_name(path: &syn::Path) -> String {
     last.map_or_else(String::new, |segment| segment.ident.to_string())
 }
 
-/// Returns whether attributes mark an item as a test or as deprecated.
+/// Returns whether attributes mark an item as a test.
 fn is_excluded(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| match &attribute.meta {
         Meta::List(list) if list.path.is_ident("cfg") => list.tokens.to_string().contains("test"),
-        meta => matches!(last_name(meta.path()).as_str(), "test" | "deprecated"),
+        meta => last_name(meta.path()) == "test",
     })
 }
 
@@ -362,16 +362,15 @@ mod tests {
         for source in [
             "#[cfg(test)] mod tests { fn f() { g(); } }",
             "#[test] fn f() { g(); }",
-            "mod compat { fn f() { g(); } }",
             "const fn f() -> bool { A < B }",
             "fn f() { const C: bool = A < B; let a = [0; (A < B) as usize]; }",
             "impl fmt::Display for A { fn fmt() { g()?; } }",
             "fn f() { assert!(a < b); if a < b { tracing::warn!(\"late\"); } }",
             "fn f() { host.fault_point(\"read\").await.map_err(g)?; drop(guard); }",
-            "fn f() { if a < b && planted!(m, Bug) { g(); } }",
-            "fn f() { if !planted!(m, Bug) {} else { g(); } }",
-            "fn f() { let is_bug = planted!(m, Bug); if is_bug { g(); } }",
-            "fn f() { match a { _ if planted!(m, Bug) => { g(); } } }",
+            "fn f() { if a < b && planted!(\"bug\") { g(); } }",
+            "fn f() { if !planted!(\"bug\") {} else { g(); } }",
+            "fn f() { let is_bug = planted!(\"bug\"); if is_bug { g(); } }",
+            "fn f() { match a { _ if planted!(\"bug\") => { g(); } } }",
         ] {
             assert_eq!(changes(source), [""; 0], "{source}");
         }
@@ -379,7 +378,7 @@ mod tests {
 
     #[test]
     fn comparisons_beside_a_planted_bug_or_a_let_are_found() {
-        let planted = "fn f() { if a == b || planted!(m, Bug) {} }";
+        let planted = "fn f() { if a == b || planted!(\"bug\") {} }";
         assert_eq!(changes(planted), ["a != b"]);
         let chain = "fn f() { if let Some(a) = b && a == c && d {} }";
         assert_eq!(changes(chain), ["a != c"]);

@@ -7,7 +7,7 @@ use xtask::XtaskError;
 
 const TABLE: &str = "scenarios/sources.json";
 /// Files and directories that contain no code under test.
-const SKIPPED_NAMES: [&str; 4] = ["tests", "compat", "bin", "main"];
+const SKIPPED_NAMES: [&str; 3] = ["tests", "bin", "main"];
 
 /// One lane of one scenario.
 #[derive(Debug)]
@@ -104,7 +104,6 @@ mod tests {
             "a/src2/b.rs",
             "a/src/b.js",
             "a/src/b/tests.rs",
-            "a/src/compat/b.rs",
             "a/src/store_mutant.rs",
         ] {
             assert!(!tested.covers(file), "{file}");

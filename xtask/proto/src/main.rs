@@ -71,7 +71,7 @@ fn generate(directory: &Path, package: &str) -> Result<(String, Vec<u8>)> {
     let modules = prost_build::Config::new()
         .btree_map(["."])
         .generate(files)?;
-    // The released variants of the inference parameters are `Bool`, not `BoolParam`.
+    // Clippy rejects variants with a common suffix, so `BoolParam` becomes `Bool`.
     let code = modules[&Module::from_protobuf_package_name(package)].replace("Param(", "(");
 
     for file in &mut descriptors.file {

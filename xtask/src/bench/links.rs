@@ -41,8 +41,8 @@ fn summary(row: &CheckerRow) -> BenchRow {
         name: row.name.clone(),
         value: row.wall_seconds,
         unit: "s".into(),
-        rival: None,
-        rival_value: None,
+        baseline: None,
+        baseline_value: None,
         ratio: None,
         note: format!(
             "{:.1} s of CPU, {:.0} MB; {} of {} defects found, {} false positives",

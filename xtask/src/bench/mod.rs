@@ -310,8 +310,8 @@ pub fn table(rows: &[BenchRow]) -> String {
             row.name.clone(),
             short(row.value),
             row.unit.clone(),
-            row.rival.clone().unwrap_or_else(none),
-            row.rival_value.map_or_else(none, short),
+            row.baseline.clone().unwrap_or_else(none),
+            row.baseline_value.map_or_else(none, short),
             row.ratio.map_or_else(none, |ratio| format!("{ratio:.2}×")),
         ]);
     }
@@ -354,8 +354,8 @@ mod tests {
             serde_json::from_str(r#"{"name": "appends", "value": 1234567.0, "unit": "entries/s"}"#)
                 .unwrap();
         let other = BenchRow {
-            rival: Some("SQLite".into()),
-            rival_value: Some(1000.0),
+            baseline: Some("SQLite".into()),
+            baseline_value: Some(1000.0),
             ratio: Some(2.5),
             note: "synced each time".into(),
             ..row.clone()

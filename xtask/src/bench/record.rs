@@ -123,7 +123,7 @@ fn result(rows: &[&BenchRow]) -> String {
         let value = format!("{} {}", number(rows[0].value), rows[0].unit);
         let ratios = rows
             .iter()
-            .filter_map(|row| Some(format!(", {:.2}× {}", row.ratio?, row.rival.as_ref()?)));
+            .filter_map(|row| Some(format!(", {:.2}× {}", row.ratio?, row.baseline.as_ref()?)));
         value.trim_end().to_owned() + &String::from_iter(ratios)
     });
     Vec::from_iter(values).join("; ")

@@ -1,16 +1,16 @@
-//! Checks the compatibility promises against earlier releases, which are built from git history.
+//! Checks rolling upgrades from earlier releases, which are built from git history.
 
 use crate::{Output, Verdict, XtaskError, cargo, stdout_of, succeeds};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Upgrade three nodes from each earlier release under writes, and report removed or changed public Rust items
+/// Upgrade three nodes from each earlier release under writes
 ///
 /// Each release is built once, in holdfast/releases under $XDG_CACHE_HOME or ~/.cache. Needs git history and python3.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The commit of an earlier release; may be repeated
-    #[arg(long, value_name = "COMMIT", default_values = ["8e8fefab", "0c3e1e85"])]
+    /// The commit of a release with data version 32 or later; may be repeated
+    #[arg(long, value_name = "COMMIT", default_values = ["8393d1ce"])]
     from: Vec<String>,
 }
 
@@ -18,34 +18,23 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     stdout_of(Command::new("python3").arg("--version"))?;
     let releases = arguments.from.iter().map(|commit| check_out(root, commit));
     let releases = releases.collect::<Result<Vec<_>, _>>()?;
-    let script = |name: &str, old: &Path, new: &Path| {
-        let mut python = Command::new("python3");
-        python
-            .arg("-B")
-            .arg(root.join("xtask/conformance").join(name));
-        succeeds(python.args([old, new]))
-    };
-
     let new_engine = cargo::build_one(root, "engine", Output::Text)?;
-    let new_api = document(root, &cargo::target_directory(root), &[])?;
 
     let mut passed = true;
     let mut summary = String::new();
     for (commit, release) in arguments.from.iter().zip(&releases) {
-        let target = release.join("target");
         let options = unoptimised(&crate::read_text(&release.join("Cargo.toml"))?);
-        let old_engine = build_engine(release, &target, &options)?;
-        let upgrades = script("upgrade.py", &old_engine, &new_engine)?;
-        let old_api = document(release, &target, &options)?;
-        let is_compatible = script("public_api.py", old_api.path(), new_api.path())?;
+        let old_engine = build_engine(release, &release.join("target"), &options)?;
 
-        let word = |passed| if passed { "PASSED" } else { "FAILED" };
-        summary += &format!(
-            "upgrade from {commit}: rolling upgrade {}, public API {}\n",
-            word(upgrades),
-            word(is_compatible)
-        );
-        passed &= upgrades && is_compatible;
+        let mut python = Command::new("python3");
+        python
+            .arg("-B")
+            .arg(root.join("xtask/conformance/upgrade.py"));
+        let upgrades = succeeds(python.args([&old_engine, &new_engine]))?;
+
+        let verdict = if upgrades { "PASSED" } else { "FAILED" };
+        summary += &format!("rolling upgrade from {commit}: {verdict}\n");
+        passed &= upgrades;
     }
     print!("{summary}");
     Ok(Verdict::of(passed))
@@ -119,44 +108,6 @@ fn check_out(root: &Path, revision: &str) -> Result<PathBuf, XtaskError> {
     )?;
     std::fs::rename(staging.path().join("source"), &release).map_err(io_error())?;
     Ok(release)
-}
-
-/// Returns a directory with rustdoc's JSON for each library of a workspace, except for xtask's own.
-fn document(
-    workspace: &Path,
-    target: &Path,
-    options: &[String],
-) -> Result<tempfile::TempDir, XtaskError> {
-    let packages = cargo::members(workspace)?;
-    let targets = packages.iter().flat_map(|package| &package.targets);
-    let libraries: Vec<&str> = targets
-        .filter(|target| target.is_lib() && target.doc)
-        .map(|target| target.name.as_str())
-        .collect();
-
-    let mut doc = cargo::command(workspace);
-    doc.args(["doc", "--locked", "--workspace", "--lib", "--no-deps"])
-        .args(options)
-        .env("CARGO_TARGET_DIR", target);
-    doc.env(
-        "RUSTDOC",
-        concat!(env!("CARGO_MANIFEST_DIR"), "/conformance/rustdoc-json"),
-    );
-    if !succeeds(&mut doc)? {
-        return Err(XtaskError::Build(format!(
-            "the documentation of {}",
-            workspace.display()
-        )));
-    }
-
-    // `target/doc` may also hold the files of crates that no longer exist.
-    let directory = tempfile::tempdir().map_err(XtaskError::io("create a temporary directory"))?;
-    for name in libraries.into_iter().filter(|name| *name != "xtask") {
-        let file = format!("{name}.json");
-        std::fs::copy(target.join("doc").join(&file), directory.path().join(&file))
-            .map_err(XtaskError::io(format!("copy {file}")))?;
-    }
-    Ok(directory)
 }
 
 #[cfg(test)]

@@ -57,9 +57,11 @@ struct Report {
     /// The number of edges covered.
     edges: u64,
     /// The number of inputs kept.
-    kept: usize,
+    #[serde(rename = "kept")]
+    retained: usize,
     /// The total size of the kept inputs, in bytes.
-    kept_bytes: u64,
+    #[serde(rename = "kept_bytes")]
+    retained_bytes: u64,
     /// The paths of failing inputs, relative to the workspace root.
     broken_by: Vec<PathBuf>,
 }
@@ -112,8 +114,8 @@ fn format_report(target: &Target, report: &Report) -> String {
         target,
         executions,
         edges,
-        kept: retained,
-        kept_bytes: retained_bytes,
+        retained,
+        retained_bytes,
         broken_by,
     } = report;
     let mut text = format!(
@@ -245,8 +247,8 @@ fn fuzz(
         target: target.name,
         executions,
         edges: merged.edges,
-        kept: merged.inputs,
-        kept_bytes: merged.bytes,
+        retained: merged.inputs,
+        retained_bytes: merged.bytes,
         broken_by,
     })
 }
@@ -323,8 +325,8 @@ mod tests {
             target: "codec",
             executions: 5,
             edges: 6,
-            kept: 7,
-            kept_bytes: 8,
+            retained: 7,
+            retained_bytes: 8,
             broken_by: Vec::new(),
         };
         let success = "codec: 5 executions, 6 edges covered, 7 inputs (8 bytes) kept in fixtures/fuzz/kademlia/codec";

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 pub const LONGEST_FILE: usize = 800;
 
 /// The allowed top-level entries, apart from those whose names start with a dot.
-const TOP: [&str; 12] = [
+const TOP: [&str; 13] = [
     "ARCHITECTURE.md",
+    "CHANGELOG.md",
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",

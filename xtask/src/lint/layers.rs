@@ -19,7 +19,9 @@ enum Layer {
     Storage,
     Replication,
     Api,
+    Base,
     Service,
+    Cluster,
     Node,
     Fixtures,
     Sim,
@@ -43,13 +45,14 @@ impl Layer {
             Storage => above(Core, &[Host, Storage]),
             Replication => above(Storage, &[Replication]),
             Api => above(Replication, &[Http, Api]),
-            Service => Api.below(),
-            Node => above(Service, &[Service, Node]),
-            Sim => above(Service, &[Service, Record]),
-            Hunt => vec![Host, Storage, Sim, Hunt, Record, Tools],
+            Base | Service => Api.below(),
+            Cluster => above(Base, &[Base, Cluster]),
+            Node => above(Cluster, &[Service, Node]),
+            Sim => vec![Common, Host, Record],
+            Hunt => above(Sim, &[Sim, Hunt, Tools]),
             Testing => above(Node, &[Sim, Hunt, Record, Testing]),
             Scenarios => above(Node, &[Sim, Hunt, Record, Scenarios]),
-            Tools => vec![Record, Tools],
+            Tools => vec![Common, Record, Tools],
         }
     }
 
@@ -151,7 +154,10 @@ impl<'a> Workspace<'a> {
                     instead,
                 ));
             }
-            let is_above_tables = matches!(layer, Layer::Api | Layer::Service | Layer::Node);
+            let is_above_tables = matches!(
+                layer,
+                Layer::Api | Layer::Base | Layer::Service | Layer::Cluster | Layer::Node
+            );
             if is_above_tables && SQL.contains(&package.name.as_str()) {
                 let instead = "services must run SQL through holdfast-tables, which accepts only static statements, so client input \
                  can only be bound as parameters";
@@ -166,11 +172,15 @@ impl<'a> Workspace<'a> {
                 continue;
             };
             let mut kinds = dependency.dep_kinds.iter();
-            let starts_test_node = layer == Layer::Service
+            let starts_test_node = matches!(layer, Layer::Base | Layer::Service)
                 && TEST_NODE.contains(&package.name.as_str())
                 && kinds.all(|kind| kind.kind == DependencyKind::Development);
+            // A service's state machine and pure crates are in low layers, but still belong to the service.
+            let is_of_service = self.manifest(package).starts_with("engine/services");
+            let is_below =
+                layer.below().contains(&other) && !(layer == Layer::Cluster && is_of_service);
             // Tests in every layer may use the fixtures.
-            if other != Layer::Fixtures && !starts_test_node && !layer.below().contains(&other) {
+            if other != Layer::Fixtures && !starts_test_node && !is_below {
                 let instead =
                     format!("it may depend on the layers {:?}", layer.below()).to_lowercase();
                 let problem = format!(

@@ -9,21 +9,17 @@ pub mod conventions;
 mod external;
 mod features;
 pub mod layers;
-mod size;
 pub mod source;
-mod terms;
 pub(crate) mod tests;
-pub mod tokens;
+mod tokens;
 
 use crate::{Output, Verdict, XtaskError, cargo, conformance::testbed};
 use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// The targets to check: all of them, and those of the reduced builds. Selecting `holdfast-features` reuses the third-party
-/// crates of the first.
-const SELECTIONS: [&str; 4] = [
-    "--workspace --lib --bins --tests --examples",
+/// The builds with fewer features. Selecting `holdfast-features` reuses the third-party crates of the whole build.
+const REDUCED_BUILDS: [&str; 3] = [
     // The first `simulate`.
     "--package holdfast-features --no-default-features --package holdfast-harness --lib",
     // The node without search, the column store, PDF and neural networks, as for most scenario files.
@@ -46,11 +42,13 @@ pub struct Arguments {
     /// Skip clippy and third-party linters
     #[arg(long)]
     pub quick: bool,
-    /// Fail if a third-party linter cannot be installed, instead of skipping it, and also run clippy on sim/testbed
+    /// Fail if a third-party linter cannot be installed, instead of skipping it
     #[arg(long, conflicts_with = "quick")]
     pub strict: bool,
-    /// Lint by building with Clippy as the compiler, and check the code size of each library. This is fast after tests that
-    /// were built that way, as in .ci/run
+    /// Also run clippy on what the default build leaves out: the benchmarks, `mutate`, sim/testbed and the reduced builds
+    #[arg(long, conflicts_with = "quick")]
+    pub all: bool,
+    /// Lint by building with Clippy as the compiler. This is fast after tests that were built that way, as in .ci/run
     #[arg(long, conflicts_with = "quick")]
     pub build: bool,
     /// Print one JSON document instead of text
@@ -95,8 +93,6 @@ struct Report {
     cargo: Vec<(&'static str, bool)>,
     /// Linters that are not available.
     skipped: Vec<&'static str>,
-    /// The size of each library, after `--build`.
-    code_sizes: Vec<size::CodeSize>,
     findings: Vec<Finding>,
 }
 
@@ -112,7 +108,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         command
     };
-    for (name, options) in cargo_checks(arguments) {
+    for (name, options) in cargo_checks(root, arguments)? {
         checks.push((name, cargo_command(name, &options)));
     }
     let mut skipped = Vec::new();
@@ -127,7 +123,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 
     // Most of these checks use one processor, so the built-in ones run beside them.
     let mut results = Vec::new();
-    let mut findings = std::thread::scope(|scope| {
+    let findings = std::thread::scope(|scope| {
         output.note("checking layers, source and conventions");
         let built_in = scope.spawn(|| findings(root));
         for (name, mut command) in checks {
@@ -136,14 +132,6 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         }
         built_in.join().expect("the built-in checks do not panic")
     })?;
-
-    // This build compiles nothing new. It also restores the whole `engine` binary, which the smallest one has replaced.
-    let mut code_sizes = Vec::new();
-    if arguments.build && results.iter().all(|(_, passed)| *passed) {
-        code_sizes = size::measure(root, &mut cargo_command("build", SELECTIONS[0]))?;
-        output.note(&size::summary(&code_sizes));
-        findings.extend(size::check(&code_sizes));
-    }
 
     if output == Output::Text {
         findings.iter().for_each(|finding| println!("{finding}"));
@@ -154,7 +142,6 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
             && (skipped.is_empty() || !arguments.strict),
         cargo: results,
         skipped,
-        code_sizes,
         findings,
     };
     match output {
@@ -165,32 +152,49 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 }
 
 /// Returns the Cargo subcommands to run, each with its options.
-fn cargo_checks(arguments: &Arguments) -> Vec<(&'static str, String)> {
+fn cargo_checks(
+    root: &Path,
+    arguments: &Arguments,
+) -> Result<Vec<(&'static str, String)>, XtaskError> {
     let mut checks = vec![("fmt", "--all --check".to_owned())];
     if arguments.quick {
-        return checks;
+        return Ok(checks);
     }
 
     checks.push(("fmt", format!("{GENERATOR} --check")));
     let testbed = format!("--manifest-path {}/Cargo.toml", testbed::DIRECTORY);
     checks.push(("fmt", format!("{testbed} --check")));
-    // Its dependencies take minutes to check.
-    if arguments.strict {
-        checks.push((
-            "clippy",
-            format!("--locked {testbed} --all-targets -- -D warnings"),
-        ));
+
+    let mut workspace = "--workspace --lib --bins --tests --examples".to_owned();
+    let mut selections = Vec::new();
+    if arguments.all {
+        let options = format!("--locked {testbed} --all-targets -- -D warnings");
+        checks.push(("clippy", options));
+        selections.extend(REDUCED_BUILDS);
+    } else {
+        for package in cargo::members(root)? {
+            if !cargo::is_in_default_build(&package) {
+                workspace += &format!(" --exclude {}", package.name);
+            }
+        }
     }
+    // This comes last, because it restores the whole `engine` binary, which the smallest one replaces.
+    selections.push(&workspace);
+
     if arguments.build {
         // With Clippy as the compiler, running the generator lints it too.
-        checks.extend(SELECTIONS.map(|selection| ("build", selection.to_owned())));
+        checks.extend(
+            selections
+                .iter()
+                .map(|selection| ("build", selection.to_string())),
+        );
     } else {
         let clippy = |selection: &str| ("clippy", format!("{selection} -- -D warnings"));
-        checks.extend(SELECTIONS.map(clippy));
+        checks.extend(selections.into_iter().map(clippy));
         checks.push(clippy(&format!("--locked {GENERATOR}")));
     }
     checks.push(("run", format!("--locked {GENERATOR} -- --check")));
-    checks
+    Ok(checks)
 }
 
 fn closing(report: &Report) -> String {
@@ -217,7 +221,6 @@ pub fn findings(root: &Path) -> Result<Vec<Finding>, XtaskError> {
     let mut all = layers::check(root)?;
     all.extend(source::check(root)?);
     all.extend(conventions::check(root)?);
-    all.extend(terms::check(root)?);
     all.extend(tests::check(root)?);
     all.extend(features::check(root)?);
     all.sort();

@@ -8,7 +8,7 @@ use crate::XtaskError;
 use std::path::{Path, PathBuf};
 
 /// Banned path segments, each with its replacement.
-const BANNED: [(&[&str], &str); 20] = [
+const BANNED: [(&[&str], &str); 21] = [
     (&["std", "fs"], FILES),
     (&["tokio", "fs"], FILES),
     (&["std", "net"], "use the `Host`'s network"),
@@ -24,7 +24,8 @@ const BANNED: [(&[&str], &str); 20] = [
     (&["thread_rng"], CHANCE),
     (&["rand", "rng"], CHANCE),
     (&["rand", "random"], CHANCE),
-    (&["from_os_rng"], CHANCE),
+    (&["make_rng"], CHANCE),
+    (&["SysRng"], CHANCE),
     (&["from_entropy"], CHANCE),
     (&["OsRng"], CHANCE),
     (&["getrandom"], CHANCE),
@@ -36,9 +37,11 @@ const BANNED: [(&[&str], &str); 20] = [
 /// Functions that can turn a run-time string into a static one, bypassing the rule that SQL statements are static.
 const LEAKS: [&str; 2] = ["leak", "transmute"];
 /// The directories that contain SQL statements.
-const STATEMENTS: [&str; 5] = [
+const STATEMENTS: [&str; 7] = [
+    "engine/blobs",
     "engine/cli",
     "engine/cluster",
+    "engine/kv",
     "engine/services",
     "engine/node",
     "engine/replication/tables",
@@ -114,8 +117,6 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("scenarios/worker/src/cli", "*"),
     // Reads scenario files and writes reports.
     ("scenarios/simulator/src/command", "*"),
-    // Build scripts write files.
-    ("scenarios/released/build.rs", "std::fs"),
     // Runs real processes.
     ("scenarios/src/bin", "*"),
     // Reads its own peak memory usage after the simulation.
@@ -134,17 +135,17 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
         let mut sources = Vec::new();
         for file in files(root, Path::new(directory), &[".rs"])? {
             if !is_beside_sources(&file) {
-                let source = read(root, &file)?;
-                sources.push((file, source));
+                let tokens = tokens(&file, &read(root, &file)?)?;
+                sources.push((file, tokens));
             }
         }
         let tests: Vec<PathBuf> = sources
             .iter()
-            .flat_map(|(file, source)| test_modules(file, source))
+            .flat_map(|(file, tokens)| test_modules(file, tokens))
             .collect();
-        for (file, source) in &sources {
-            if !tests.iter().any(|test| belongs_to(file, test)) {
-                findings.extend(check_file(file, source));
+        for (file, tokens) in sources {
+            if !tests.iter().any(|test| belongs_to(&file, test)) {
+                findings.extend(check_file(&file, &tokens));
             }
         }
     }
@@ -160,7 +161,7 @@ fn is_beside_sources(file: &Path) -> bool {
 
 /// Returns the out-of-line modules that `file` declares under `#[cfg(test)]`, each as its file path without the
 /// extension.
-fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
+fn test_modules(file: &Path, tokens: &[Token]) -> Vec<PathBuf> {
     let stem = file.file_stem().unwrap_or_default();
     let is_root = ["lib", "main", "mod"].iter().any(|name| stem == *name);
     let directory = if is_root {
@@ -168,13 +169,16 @@ fn test_modules(file: &Path, source: &str) -> Vec<PathBuf> {
     } else {
         file.with_extension("")
     };
-    let tokens = tokens(source);
     let mut modules = Vec::new();
     for at in 0..tokens.len() {
-        let Some(behind) = behind_marker(&tokens, at) else {
+        let Some(behind) = behind_marker(tokens, at) else {
             continue;
         };
-        let word = |i: usize| tokens.get(behind + i).map_or("", |token| token.text);
+        let word = |i: usize| {
+            tokens
+                .get(behind + i)
+                .map_or("", |token| token.text.as_str())
+        };
         if word(0) == "mod" && word(2) == ";" {
             modules.push(directory.join(word(1)));
         }
@@ -188,7 +192,7 @@ fn belongs_to(file: &Path, module: &Path) -> bool {
 }
 
 /// Checks one file.
-pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
+fn check_file(file: &Path, tokens: &[Token]) -> Vec<Finding> {
     let finding = |line, problem, instead: &str| Finding {
         file: file.to_path_buf(),
         line,
@@ -196,13 +200,13 @@ pub fn check_file(file: &Path, source: &str) -> Vec<Finding> {
         problem,
         instead: instead.to_string(),
     };
-    let tokens = without_tests(tokens(source));
+    let tokens = without_tests(tokens);
     let mut findings: Vec<Finding> = Vec::new();
     for path in paths(&tokens) {
         if path.ends_with(&["tokio", "select"])
             && tokens.get(path.end).is_some_and(|t| t.text == "!")
         {
-            let first = tokens.get(path.end + 2).map(|t| t.text);
+            let first = tokens.get(path.end + 2).map(|t| t.text.as_str());
             if first != Some("biased") {
                 let problem = "`tokio::select!` polls in random order".to_string();
                 findings.push(finding(path.line, problem, "start it with `biased;`"));
@@ -239,14 +243,14 @@ fn is_exempt(file: &Path, words: &[&str]) -> bool {
 }
 
 /// Drops every item under `#[cfg(test)]`.
-fn without_tests(tokens: Vec<Token<'_>>) -> Vec<Token<'_>> {
+fn without_tests(tokens: &[Token]) -> Vec<Token> {
     let mut retained = Vec::with_capacity(tokens.len());
     let mut at = 0;
     while at < tokens.len() {
-        if let Some(behind) = behind_marker(&tokens, at) {
-            at = item_end(&tokens, behind);
+        if let Some(behind) = behind_marker(tokens, at) {
+            at = item_end(tokens, behind);
         } else {
-            retained.push(tokens[at]);
+            retained.push(tokens[at].clone());
             at += 1;
         }
     }
@@ -254,9 +258,9 @@ fn without_tests(tokens: Vec<Token<'_>>) -> Vec<Token<'_>> {
 }
 
 /// Returns the index after the `#[cfg(test)]` attribute that starts at `at`, if there is one.
-fn behind_marker(tokens: &[Token<'_>], at: usize) -> Option<usize> {
+fn behind_marker(tokens: &[Token], at: usize) -> Option<usize> {
     let marker = ["#", "[", "cfg", "(", "test", ")", "]"];
-    let upcoming = tokens[at..].iter().map(|token| token.text);
+    let upcoming = tokens[at..].iter().map(|token| token.text.as_str());
     upcoming
         .take(marker.len())
         .eq(marker)
@@ -264,10 +268,10 @@ fn behind_marker(tokens: &[Token<'_>], at: usize) -> Option<usize> {
 }
 
 /// Returns the index after the `;` or block that ends the item starting at `at`.
-fn item_end(tokens: &[Token<'_>], at: usize) -> usize {
+fn item_end(tokens: &[Token], at: usize) -> usize {
     let mut depth = 0usize;
     for (i, token) in tokens.iter().enumerate().skip(at) {
-        match token.text {
+        match token.text.as_str() {
             "{" | "(" | "[" => depth += 1,
             "}" | ")" | "]" => {
                 depth = depth.saturating_sub(1);
@@ -307,24 +311,24 @@ impl CodePath<'_> {
 }
 
 /// Returns all paths in a file, expanding `use a::{b, c::d}` to `a::b` and `a::c::d`.
-fn paths<'a>(tokens: &[Token<'a>]) -> Vec<CodePath<'a>> {
+fn paths<'a>(tokens: &'a [Token]) -> Vec<CodePath<'a>> {
     let mut found = Vec::new();
     // The path prefix of each open brace.
     let mut trees: Vec<Vec<&'a str>> = Vec::new();
     let mut at = 0;
     while at < tokens.len() {
-        let token = tokens[at];
-        match token.text {
+        let token = &tokens[at];
+        match token.text.as_str() {
             "{" => trees.push(Vec::new()),
             "}" => drop(trees.pop()),
             text if text.starts_with(|c: char| c == '_' || c.is_alphabetic()) => {
                 let mut words = trees.last().cloned().unwrap_or_default();
                 words.push(text);
-                let next = |i: usize| tokens.get(i).map_or("", |t| t.text);
+                let next = |i: usize| tokens.get(i).map_or("", |t| t.text.as_str());
                 while next(at + 1) == "::"
                     && next(at + 2).starts_with(|c: char| c == '_' || c.is_alphabetic())
                 {
-                    words.push(tokens[at + 2].text);
+                    words.push(&tokens[at + 2].text);
                     at += 2;
                 }
                 if next(at + 1) == "::" && next(at + 2) == "{" {

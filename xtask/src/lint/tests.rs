@@ -1,6 +1,6 @@
 //! Finds tests that never run, and packages with more than one integration test binary.
 
-use super::tokens::tokens;
+use super::tokens::{Token, tokens};
 use super::{Finding, files, read};
 use crate::{XtaskError, cargo};
 use cargo_metadata::{Package, Target};
@@ -59,7 +59,7 @@ pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {
                 .join(&file)
                 .canonicalize()
                 .is_ok_and(|path| tested.contains(&path))
-            && let Some(line) = first_test(&read(root, &file)?)
+            && let Some(line) = first_test(&tokens(&file, &read(root, &file)?)?)
         {
             let instead = "declare its module, and remove `test = false` from its target";
             findings.push(finding(&file, line, "this test never runs", instead));
@@ -92,9 +92,9 @@ pub fn has_doc_examples(package: &Package) -> Result<bool, XtaskError> {
 }
 
 /// The line of the first `#[test]` or `#[tokio::test]`.
-fn first_test(source: &str) -> Option<usize> {
-    tokens(source).windows(3).find_map(|window| {
-        let words = [0, 1, 2].map(|index| window[index].text);
+fn first_test(tokens: &[Token]) -> Option<usize> {
+    tokens.windows(3).find_map(|window| {
+        let words = [0, 1, 2].map(|index| window[index].text.as_str());
         matches!(words, ["#", "[", "test"] | ["tokio", "::", "test"]).then_some(window[0].line)
     })
 }

@@ -1,203 +1,113 @@
-//! A minimal Rust tokenizer for the source scan. It yields words and punctuation with line numbers, and drops comments
-//! and literals.
+//! Flattens Rust source into words and punctuation with line numbers, without comments and literals.
+
+use crate::XtaskError;
+use proc_macro2::{Delimiter, Spacing, Span, TokenStream, TokenTree};
+use std::path::Path;
 
 /// A word or punctuation token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Token<'a> {
-    /// An identifier, a keyword, `::`, or any other single character. Literals are dropped.
-    pub text: &'a str,
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Token {
+    /// An identifier, a keyword, `::`, or any other single character.
+    pub text: String,
     /// The one-based line number.
     pub line: usize,
 }
 
-/// Tokenizes a source file. Invalid code may produce wrong tokens, but never a panic.
-pub fn tokens(source: &str) -> Vec<Token<'_>> {
-    scan(source).found
+/// Tokenizes the source of `file`.
+pub fn tokens(file: &Path, source: &str) -> Result<Vec<Token>, XtaskError> {
+    let stream: TokenStream = source.parse().map_err(|error: proc_macro2::LexError| {
+        let line = error.span().start().line;
+        XtaskError::Usage(format!("{}:{line}: invalid Rust syntax", file.display()))
+    })?;
+
+    let mut tokens = Vec::new();
+    flatten(stream, &mut tokens);
+    // Otherwise the library keeps a copy of every file.
+    proc_macro2::extra::invalidate_current_thread_spans();
+    Ok(tokens)
 }
 
-/// Returns the string and character literals of a source file, with their quotes.
-pub(super) fn literals(source: &str) -> Vec<Token<'_>> {
-    scan(source).literals
-}
-
-fn scan(source: &str) -> Scanner<'_> {
-    let mut scanner = Scanner {
-        source,
-        at: 0,
-        line: 1,
-        found: Vec::new(),
-        literals: Vec::new(),
+fn flatten(stream: TokenStream, tokens: &mut Vec<Token>) {
+    let token = |text: String, span: Span| Token {
+        text,
+        line: span.start().line,
     };
-    while scanner.step() {}
-    scanner
-}
 
-struct Scanner<'a> {
-    source: &'a str,
-    at: usize,
-    line: usize,
-    found: Vec<Token<'a>>,
-    literals: Vec<Token<'a>>,
-}
-
-impl<'a> Scanner<'a> {
-    fn rest(&self) -> &'a str {
-        &self.source[self.at..]
-    }
-
-    /// Consumes the next `length` bytes and advances the line count.
-    fn take(&mut self, length: usize) -> &'a str {
-        let taken = &self.rest()[..length];
-        self.line += taken.matches('\n').count();
-        self.at += length;
-        taken
-    }
-
-    fn push(&mut self, length: usize) {
-        let line = self.line;
-        let text = self.take(length);
-        self.found.push(Token { text, line });
-    }
-
-    fn step(&mut self) -> bool {
-        let rest = self.rest();
-        let Some(first) = rest.chars().next() else {
-            return false;
-        };
-        if rest.starts_with("//") {
-            self.take(rest.find('\n').unwrap_or(rest.len()));
-        } else if rest.starts_with("/*") {
-            self.take(block_comment(rest));
-        } else if let Some(length) = literal(rest) {
-            let line = self.line;
-            let text = self.take(length);
-            self.literals.push(Token { text, line });
-        } else if is_word(first) {
-            self.push(rest.find(|c| !is_word(c)).unwrap_or(rest.len()));
-        } else if rest.starts_with("::") {
-            self.push(2);
-        } else if first.is_whitespace() {
-            self.take(first.len_utf8());
-        } else {
-            self.push(first.len_utf8());
-        }
-        true
-    }
-}
-
-fn is_word(c: char) -> bool {
-    c == '_' || c.is_alphanumeric()
-}
-
-/// Returns the length of a block comment, including nested ones.
-fn block_comment(text: &str) -> usize {
-    let mut depth = 0;
-    let mut at = 0;
-    while at < text.len() {
-        let rest = &text[at..];
-        if rest.starts_with("/*") {
-            depth += 1;
-            at += 2;
-        } else if rest.starts_with("*/") {
-            depth -= 1;
-            at += 2;
-        } else {
-            at += rest.chars().next().map_or(1, char::len_utf8);
-        }
-        if depth == 0 {
-            break;
+    let mut trees = stream.into_iter().peekable();
+    while let Some(tree) = trees.next() {
+        match tree {
+            TokenTree::Ident(word) => tokens.push(token(word.to_string(), word.span())),
+            TokenTree::Literal(_) => {}
+            TokenTree::Punct(mark) => {
+                let mut text = mark.to_string();
+                let starts_separator = mark.as_char() == ':' && mark.spacing() == Spacing::Joint;
+                if starts_separator && trees.next_if(is_colon).is_some() {
+                    text.push(':');
+                }
+                if mark.as_char() == '#' && trees.next_if(is_doc_attribute).is_some() {
+                    continue;
+                }
+                tokens.push(token(text, mark.span()));
+            }
+            TokenTree::Group(group) => {
+                let (open, close) = match group.delimiter() {
+                    Delimiter::Brace => ("{", "}"),
+                    Delimiter::Bracket => ("[", "]"),
+                    Delimiter::Parenthesis | Delimiter::None => ("(", ")"),
+                };
+                tokens.push(token(open.into(), group.span_open()));
+                flatten(group.stream(), tokens);
+                tokens.push(token(close.into(), group.span_close()));
+            }
         }
     }
-    at
 }
 
-/// Returns the length of the string or character literal at the start of `text`, including its prefix.
-fn literal(text: &str) -> Option<usize> {
-    let prefix = ["br", "cr", "r", "b", "c"].iter().find(|p| {
-        let quoted = text.strip_prefix(**p).is_some_and(|rest| {
-            let raw = p.ends_with('r');
-            rest.starts_with('"')
-                || (raw && rest.trim_start_matches('#').starts_with('"'))
-                || (**p == "b" && rest.starts_with('\''))
-        });
-        text.starts_with(**p) && quoted
-    });
-    let prefix = prefix.copied().unwrap_or("");
-    let body = &text[prefix.len()..];
-    let length = match (prefix.ends_with('r'), body.chars().next()?) {
-        (true, _) => {
-            let hashes = body.len() - body.trim_start_matches('#').len();
-            let end = format!("\"{}", "#".repeat(hashes));
-            let inside = &body[hashes + 1..];
-            inside
-                .find(&end)
-                .map_or(body.len(), |i| hashes + 1 + i + end.len())
-        }
-        (false, '"') => quoted(body, '"'),
-        (false, '\'') => character(body)?,
-        _ => return None,
+fn is_colon(tree: &TokenTree) -> bool {
+    matches!(tree, TokenTree::Punct(mark) if mark.as_char() == ':')
+}
+
+/// Returns whether `tree` is `[doc = ...]`, which is how a doc comment is tokenized.
+fn is_doc_attribute(tree: &TokenTree) -> bool {
+    let TokenTree::Group(group) = tree else {
+        return false;
     };
-    Some(prefix.len() + length)
-}
-
-/// Returns the length of a literal delimited by `quote`, handling escapes.
-fn quoted(text: &str, quote: char) -> usize {
-    let mut escaped = false;
-    for (i, c) in text.char_indices().skip(1) {
-        match c {
-            _ if escaped => escaped = false,
-            '\\' => escaped = true,
-            c if c == quote => return i + 1,
-            _ => {}
-        }
-    }
-    text.len()
-}
-
-/// Returns the length of a character literal, or `None` for a lifetime.
-fn character(text: &str) -> Option<usize> {
-    let mut chars = text.char_indices().skip(1);
-    let (_, first) = chars.next()?;
-    if first == '\\' {
-        return Some(quoted(text, '\''));
-    }
-    let (end, second) = chars.next()?;
-    (second == '\'').then_some(end + 1)
+    let first = group.stream().into_iter().next();
+    matches!(first, Some(TokenTree::Ident(word)) if word == "doc")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn texts(source: &str) -> Vec<&str> {
-        tokens(source).iter().map(|t| t.text).collect()
+    fn texts(source: &str) -> Vec<String> {
+        let tokens = tokens(Path::new("lib.rs"), source).unwrap();
+        tokens.into_iter().map(|token| token.text).collect()
     }
 
     #[test]
     fn tokenizer_skips_comments_and_literals() {
         let source =
-            "a // b\n/* c /* d */ e */ f::g \"h \\\" i\" r#\"j \" k\"# b'l' '\\'' 'm' br\"n\"";
+            "a // b\n/* c /* d */ e */ /// o\nf::g \"h \\\" i\" r#\"j \" k\"# b'l' '\\'' br\"n\"";
         assert_eq!(texts(source), ["a", "f", "::", "g"]);
     }
 
     #[test]
     fn lifetimes_are_not_parsed_as_char_literals() {
-        assert_eq!(
-            texts("&'a str 'b' r#type"),
-            ["&", "'", "a", "str", "r", "#", "type"]
-        );
+        assert_eq!(texts("x: &'a str 'b'"), ["x", ":", "&", "'", "a", "str"]);
     }
 
     #[test]
     fn line_numbers_account_for_multiline_comments_and_strings() {
-        let found = tokens("/*\n\n*/ \"\n\" x");
-        assert_eq!(found, [Token { text: "x", line: 4 }]);
+        let found = tokens(Path::new("lib.rs"), "/*\n\n*/ \"\n\" x").unwrap();
+        assert_eq!(found[0].line, 4);
     }
 
     #[test]
-    fn truncated_source_does_not_panic() {
-        for source in ["\"abc", "'", "'\\", "r#\"x", "/* /*", "b", "r", "r#"] {
-            tokens(source);
+    fn truncated_source_is_an_error() {
+        for source in ["\"abc", "'\\", "r#\"x", "/* /*", "f("] {
+            let error = tokens(Path::new("lib.rs"), source).unwrap_err();
+            assert_eq!(error.to_string(), "lib.rs:1: invalid Rust syntax");
         }
     }
 }

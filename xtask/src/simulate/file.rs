@@ -21,7 +21,7 @@ pub(crate) fn is_file(scenario: &str) -> bool {
 pub(crate) fn build(root: &Path, file: &str) -> Result<PathBuf, XtaskError> {
     let bytes = std::fs::read(file).map_err(XtaskError::io(format!("read {file}")))?;
     // The simulator reports a file that is not text.
-    let text = holdfast_record::text::decode(bytes).unwrap_or_default();
+    let text = holdfast_text::decode(&bytes, holdfast_text::Charset::Utf8).unwrap_or_default();
     let [simulator, reporter] = PROGRAMS;
     let announce = |description| {
         Output::Text.note(&format!(
@@ -59,7 +59,6 @@ pub(super) fn run(root: &Path, file: &str, arguments: &Arguments) -> Result<Verd
         ("--shard", arguments.shard.is_some()),
         ("--lane", arguments.lane.is_some()),
         ("--minutes", arguments.minutes.is_some()),
-        ("--no-vary", arguments.no_vary),
         ("--mutant", arguments.mutant.is_some()),
         ("--jobs", arguments.jobs.is_some()),
         ("--report", arguments.report),

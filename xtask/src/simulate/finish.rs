@@ -15,7 +15,7 @@ impl Outcome {
         let has_full_lane = self.records.iter().any(|record| record.lane == Lane::Full);
         if has_full_lane && !self.inventory.operations.is_empty() {
             let gaps = self.gaps.insert(self.inventory.gaps(&self.records));
-            self.folder
+            self.directory
                 .write(COVERAGE, coverage::lists(gaps).as_bytes())?;
         }
         let diverged = self.determinism.iter().any(|d| !d.divergences.is_empty());
@@ -26,15 +26,15 @@ impl Outcome {
             .iter()
             .map(|record| serde_json::to_string(record).expect("records have string keys") + "\n");
         let lines: String = lines.collect();
-        self.folder.write("records.jsonl", lines.as_bytes())?;
-        let parquet = self.folder.path("records.parquet");
+        self.directory.write("records.jsonl", lines.as_bytes())?;
+        let parquet = self.directory.path("records.parquet");
         holdfast_reports::frame::write_parquet(&self.records, &parquet)?;
         let summary = crate::json(&self) + "\n";
-        self.folder.write("summary.json", summary.as_bytes())?;
+        self.directory.write("summary.json", summary.as_bytes())?;
         let junit = junit::xml(&self).map_err(XtaskError::io("write JUnit XML"))?;
-        self.folder.write("junit.xml", &junit)?;
+        self.directory.write("junit.xml", &junit)?;
         let overview = brief::overview(&self);
-        self.folder.write(OVERVIEW, overview.as_bytes())?;
+        self.directory.write(OVERVIEW, overview.as_bytes())?;
         Ok(self)
     }
 }

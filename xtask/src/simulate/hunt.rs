@@ -142,8 +142,10 @@ impl<'a> Hunt<'a> {
         };
 
         let ran = records.len() as u64;
-        let max = if share.until.is_some() || self.arguments.gate {
-            // This may be none: the seed of the HTML report runs twice in any case.
+        // This may be none: the seed of the HTML report runs twice in any case.
+        let max = if self.arguments.gate && !self.arguments.rerun {
+            0
+        } else if share.until.is_some() || self.arguments.gate {
             ran / u64::from(RERUN_TIME_DIVISOR - 1)
         } else {
             SAMPLE

@@ -30,7 +30,8 @@ struct Manifest {
     run: String,
     /// `None` outside a git checkout.
     commit: Option<String>,
-    places: Vec<Target>,
+    #[serde(rename = "places")]
+    targets: Vec<Target>,
 }
 
 pub(super) fn write_manifest(
@@ -48,10 +49,10 @@ pub(super) fn write_manifest(
         shard,
         run,
         commit: commit.ok().map(|line| line.trim().to_owned()),
-        places: outcome.targets().to_vec(),
+        targets: outcome.targets().to_vec(),
     };
     outcome
-        .folder
+        .directory
         .write(MANIFEST, crate::json(&manifest).as_bytes())
         .map(drop)
 }
@@ -69,11 +70,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
 /// Merges the shards in `directories`, and writes the report of the whole run.
 pub fn merge(root: &Path, directories: &[PathBuf]) -> Result<Outcome, XtaskError> {
     let manifests = read_manifests(directories)?;
-    let Manifest {
-        run,
-        places: targets,
-        ..
-    } = &manifests[0].0;
+    let Manifest { run, targets, .. } = &manifests[0].0;
     let run_dir = RunDirectory::create(root, &format!("{run}-merged"))?;
 
     let mut records = Vec::new();
@@ -123,9 +120,9 @@ fn read_manifests(directories: &[PathBuf]) -> Result<Vec<(Manifest, &PathBuf)>, 
         if (
             &manifest.run,
             &manifest.commit,
-            &manifest.places,
+            &manifest.targets,
             manifest.shard.count,
-        ) != (&first.run, &first.commit, &first.places, count)
+        ) != (&first.run, &first.commit, &first.targets, count)
         {
             return reject(format!(
                 "{} and {} are shards of different runs: their options or commits differ",
@@ -155,7 +152,7 @@ fn import(directory: &Path, merged: &RunDirectory, shard: Shard) -> Result<Outco
     let original: Outcome = parse_json(&summary, &text)?;
 
     let prefix = format!("shard-{}-", shard.index);
-    let old_path = format!("{}/", original.folder.relative().display());
+    let old_path = format!("{}/", original.directory.relative().display());
     let new_path = format!("{}/{prefix}", merged.relative().display());
     for page in &original.pages {
         for name in page

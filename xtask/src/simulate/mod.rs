@@ -60,6 +60,9 @@ pub struct Arguments {
     /// With --gate, run the core and only those other scenarios that the changes since this commit affect
     #[arg(long, value_name = "COMMIT", requires = "gate", conflicts_with_all = ["scenario", "core", "shard"])]
     pub since: Option<String>,
+    /// With --gate, run a quarter of the seeds again, to check determinism. Other runs always do
+    #[arg(long, requires = "gate")]
+    pub rerun: bool,
     /// Start at a random seed, and print it. Shards need a common --from instead
     #[arg(long, conflicts_with_all = ["gate", "shard", "from", "seed", "replay", "report"])]
     pub fresh: bool,
@@ -76,9 +79,6 @@ pub struct Arguments {
     /// --seeds, stop at whichever limit comes first
     #[arg(long, visible_alias = "time", value_name = "M", value_parser = minutes)]
     pub minutes: Option<f64>,
-    /// Accepted for compatibility: every run has only seeds
-    #[arg(long, hide = true)]
-    pub no_vary: bool,
     /// The first seed
     #[arg(long, value_name = "S", default_value_t = 0)]
     pub from: u64,
@@ -96,7 +96,7 @@ pub struct Arguments {
     pub jobs: Option<usize>,
     /// Compare flooding, dynamic querying, query routing and Kademlia, and write an HTML report with charts. Only for
     /// the gnutella scenario; accepts --seed, which defaults to 1
-    #[arg(long, conflicts_with_all = ["lane", "seeds", "minutes", "no_vary", "from", "replay", "mutant", "jobs"])]
+    #[arg(long, conflicts_with_all = ["lane", "seeds", "minutes", "from", "replay", "mutant", "jobs"])]
     pub report: bool,
     /// Print all statistics as tables
     #[arg(long)]
@@ -244,8 +244,9 @@ fn build_and_run(root: &Path, arguments: &Arguments) -> Result<Outcome, XtaskErr
         let (build, _) = stages.last().expect("a run has a stage");
         return run_with(&build.compile(root, level, output)?[0], root, arguments);
     }
-    // The gate runs the core in its small workers and again in the full one, which shows that a trace depends on no build.
-    let full = (arguments.gate && !arguments.core).then(|| Build::All.compile(root, level, output));
+    // The core runs in its small workers and again in the full one, which shows that a trace depends on no build.
+    let full =
+        (arguments.rerun && !arguments.core).then(|| Build::All.compile(root, level, output));
     let full = full.transpose()?.unwrap_or_default();
     let compiled = stages.iter().map(|(build, share)| match build {
         Build::All if !full.is_empty() => Ok((full.clone(), *share)),

@@ -5,7 +5,8 @@ use super::{Arguments, Target, known, reproduce};
 use crate::XtaskError;
 use crate::worker::{AfterFailure, Job, Order, Worker, read_timeline, timeline_file};
 use holdfast_record::worker::ScenarioInfo;
-use holdfast_record::{Lane, SeedRecord, text::decode};
+use holdfast_record::{Lane, SeedRecord};
+use holdfast_text::{Charset, decode};
 use std::path::Path;
 use std::time::Instant;
 
@@ -114,6 +115,7 @@ fn read_plan(plan: &Path) -> Result<serde_json::Value, XtaskError> {
     let operation = format!("read the plan {}", plan.display());
     let bytes = std::fs::read(plan).map_err(XtaskError::io(operation))?;
     let problem = |reason: String| XtaskError::Usage(format!("{} {reason}", plan.display()));
-    let text = decode(bytes).map_err(|reason| problem(format!("is not a text file: {reason}")))?;
+    let text = decode(&bytes, Charset::Utf8)
+        .map_err(|reason| problem(format!("is not a text file: {reason}")))?;
     serde_json::from_str(&text).map_err(|e| problem(format!("is not valid JSON: {e}")))
 }

@@ -75,7 +75,8 @@ pub struct Outcome {
     /// The planted bug, if any.
     pub mutant: Option<String>,
     /// The directory of records.jsonl, records.parquet and the HTML reports.
-    pub folder: RunDirectory,
+    #[serde(rename = "folder")]
+    pub directory: RunDirectory,
     /// All failing seeds, ordered by scenario, lane and seed.
     pub failures: Vec<FailedSeed>,
     /// The results of the determinism check, per scenario and lane.
@@ -200,7 +201,7 @@ impl Outcome {
             seeds: 0,
             seconds: 0.0,
             mutant,
-            folder: directory,
+            directory,
             failures: Vec::new(),
             determinism: Vec::new(),
             unreached: Vec::new(),
@@ -296,7 +297,7 @@ impl Outcome {
             "" => None,
             plan => {
                 let name = format!("{name}.plan.json");
-                Some(self.folder.write(&name, plan.as_bytes())?)
+                Some(self.directory.write(&name, plan.as_bytes())?)
             }
         };
         self.pages.push(Page {
@@ -304,7 +305,7 @@ impl Outcome {
             lane: record.lane,
             seed: record.seed,
             page: self
-                .folder
+                .directory
                 .write(&format!("{name}.html"), html.as_bytes())?,
             plan,
         });
@@ -349,7 +350,7 @@ impl fmt::Display for Outcome {
                 writeln!(f, "  fault plan for --replay: {}", plan.display())?;
             }
         }
-        writeln!(f, "records: {}", self.folder.relative().display())?;
+        writeln!(f, "records: {}", self.directory.relative().display())?;
         writeln!(f, "simulate: {}", self.closing())
     }
 }
@@ -357,7 +358,7 @@ impl fmt::Display for Outcome {
 impl Outcome {
     /// Returns the path of the HTML overview, relative to the workspace root.
     pub fn overview(&self) -> PathBuf {
-        self.folder.relative().join(OVERVIEW)
+        self.directory.relative().join(OVERVIEW)
     }
 
     /// Returns the scenarios and lanes that ran, in order.

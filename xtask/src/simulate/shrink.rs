@@ -67,7 +67,7 @@ fn smaller(
         return Ok(None);
     };
     let plan = outcome
-        .folder
+        .directory
         .write(&format!("{name}.plan.json"), shrunk.plan.as_bytes())?;
     let mutant = cause.mutant.as_deref();
     let timeline = timeline_file()?;
@@ -75,7 +75,7 @@ fn smaller(
         &cause.scenario,
         Some(cause.lane),
         mutant,
-        &outcome.folder.path(&format!("{name}.plan.json")),
+        &outcome.directory.path(&format!("{name}.plan.json")),
         timeline.path(),
     )?;
     let reproduce = super::replay(&cause.scenario, None, &plan, mutant);

@@ -17,7 +17,7 @@ pub(super) fn stages(arguments: &Arguments) -> Vec<Stage> {
         Some(name) => return vec![(smallest_build(name, arguments.lane), 1.0)],
         None if arguments.selects_core() => (Build::core(), FAST_SHARE_OF_CORE),
         // The gate has no time limit.
-        None if arguments.gate => return vec![(Build::core(), 1.0), (Build::All, 1.0)],
+        None if arguments.rerun => return vec![(Build::core(), 1.0), (Build::All, 1.0)],
         None => (Build::All, FAST_SHARE_OF_ALL),
     };
     let workers = if last == Build::All { 1 } else { CORE.len() } as f64;
@@ -72,7 +72,8 @@ mod tests {
             ("--all", staged(Build::All)),
             ("--lane fast", early.clone()),
             ("--lane full", vec![Build::core()]),
-            ("--gate", vec![Build::core(), Build::All]),
+            ("--gate", vec![Build::All]),
+            ("--gate --rerun", vec![Build::core(), Build::All]),
             ("--shard 1/2", vec![Build::All]),
             ("--minutes 1", vec![Build::All]),
             ("--core --minutes 10 --fresh", vec![Build::core()]),

@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use crate::changes::Changes;
-use crate::{Output, XtaskError, cargo};
+use crate::{Output, XtaskError, build, cargo};
 use std::path::Path;
 
 pub(super) enum LeftOut {
@@ -15,6 +15,9 @@ impl LeftOut {
     pub(super) fn new(root: &Path, arguments: &Arguments) -> Result<LeftOut, XtaskError> {
         if !arguments.all && !arguments.apt {
             return Ok(LeftOut::All);
+        }
+        if !arguments.suite.is_empty() {
+            return LeftOut::all_but(root, &arguments.suite);
         }
         let Some(commit) = &arguments.since else {
             return Ok(LeftOut::Suites(Vec::new()));
@@ -41,6 +44,24 @@ impl LeftOut {
         Ok(LeftOut::Suites(suites))
     }
 
+    /// Leaves out every package but those of `names`, with its scenarios.
+    fn all_but(root: &Path, names: &[String]) -> Result<LeftOut, XtaskError> {
+        let packages = cargo::members(root)?;
+        for name in names {
+            cargo::find(&packages, name)?;
+        }
+
+        let mut suites = Vec::new();
+        for package in packages
+            .iter()
+            .filter(|package| !names.contains(&package.name))
+        {
+            suites.push(package.name.to_string());
+            suites.extend(build::scenarios(package).map(str::to_owned));
+        }
+        Ok(LeftOut::Suites(suites))
+    }
+
     pub(super) fn contains(&self, suite: &str) -> bool {
         match self {
             LeftOut::All => true,
@@ -62,7 +83,9 @@ impl LeftOut {
             LeftOut::All => {
                 "they use third-party programs, search for planted bugs or run many seeds; --all runs them"
             }
-            LeftOut::Suites(_) => "the changes do not affect them; --all without --since runs them",
+            LeftOut::Suites(_) => {
+                "they are not selected; --all without --since and --suite runs them"
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `cargo xtask test`: builds the tests and runs each in its own process, those of the core first.
 //!
-//! Rust's test harness cannot skip at run time. A test that lacks a prerequisite calls [`skip`] and returns; `report` then
+//! Rust's test harness cannot skip at run time. A test that lacks a prerequisite calls [`holdfast_fixtures::skip`] and returns; `report` then
 //! counts it as skipped, not as passed. Tests of a tier that is not selected are left out in the same way.
 
 mod left_out;
@@ -10,14 +10,13 @@ mod runner;
 
 use crate::{Output, Verdict, XtaskError, cargo, clients, lint, tools};
 use cargo_metadata::Package;
+use holdfast_fixtures::ENGINE;
 use left_out::LeftOut;
 use programs::{Program, Selection};
 use report::Report;
 use runner::Runner;
 use std::ffi::OsString;
 use std::path::Path;
-
-pub use holdfast_fixtures::{ENGINE, SKIPS, skip};
 
 /// Clients that tests start, in addition to those that manifests declare.
 const CLIENTS: [clients::Client; 4] = [
@@ -44,13 +43,21 @@ pub struct Arguments {
     /// Stop after the core packages, without building the `engine` binary
     #[arg(long)]
     pub core: bool,
-    /// Add the suites with third-party programs, the search for planted bugs and all seeds of the example files. Installs
-    /// clients from PyPI and npm in the target directory
+    /// Add the suites with third-party programs, the search for planted bugs, all seeds of the example files, and the tests
+    /// of the benchmarks and of `mutate`. Installs clients from PyPI and npm in the target directory
     #[arg(long, group = "everything")]
     pub all: bool,
     /// With --all, add only the suites and planted bugs that the changes since this commit affect
     #[arg(long, value_name = "COMMIT", requires = "everything")]
     pub since: Option<String>,
+    /// With --all, add only the suites of this package, and the planted bugs of its scenarios; may be repeated
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "everything",
+        conflicts_with = "since"
+    )]
+    pub suite: Vec<String>,
     /// Install missing Debian packages with apt-get, as root or through passwordless sudo. Implies --all
     #[arg(long, group = "everything")]
     pub apt: bool,
@@ -144,6 +151,11 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
         rest.packages.clear();
     }
     let left_out = LeftOut::new(root, arguments)?;
+    if arguments.package.is_empty() {
+        rest.packages.retain(|package| {
+            cargo::is_in_default_build(package) || !left_out.contains(&package.name)
+        });
+    }
     let allowed_path = root.join(ALLOWED_SKIPS);
     let allowed = crate::parse_json(&allowed_path, &crate::read_text(&allowed_path)?)?;
 

@@ -6,7 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Directories whose tests may start the binary `engine`.
-const ENGINE_USERS: [&str; 4] = ["engine/services", "engine/node", "scenarios", "xtask"];
+const ENGINE_USERS: [&str; 6] = [
+    "engine/blobs",
+    "engine/kv",
+    "engine/services",
+    "engine/node",
+    "scenarios",
+    "xtask",
+];
 /// The script that lowers the optimisation level of test binaries. Cargo's profiles cannot tell them from libraries.
 const TEST_WRAPPER: &str = "xtask/test-wrapper.sh";
 
@@ -42,11 +49,7 @@ impl<'a> Selection<'a> {
 
         let mut packages = metadata.packages;
         for name in names.iter().map(String::as_str).chain(core.iter().copied()) {
-            if !packages.iter().any(|package| *package.name == *name) {
-                return Err(XtaskError::Usage(format!(
-                    "package `{name}` not found; use the name in its Cargo.toml, such as holdfast-kv"
-                )));
-            }
+            cargo::find(&packages, name)?;
         }
         packages.retain(|package| names.is_empty() || names.contains(&package.name));
 

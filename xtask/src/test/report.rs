@@ -1,7 +1,8 @@
 //! The status of each test, and the overall verdict.
 
-use super::{ALLOWED_SKIPS, ENGINE};
+use super::ALLOWED_SKIPS;
 use crate::XtaskError;
+use holdfast_fixtures::ENGINE;
 use holdfast_fixtures::LEFT_OUT;
 use std::collections::BTreeMap;
 

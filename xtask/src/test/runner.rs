@@ -1,9 +1,10 @@
 //! Runs tests concurrently, one process each: through cargo-nextest, or directly where that is not installed.
 
+use super::Arguments;
 use super::programs::{Program, Selection};
 use super::report::{Report, Status};
-use super::{Arguments, ENGINE, SKIPS};
 use crate::{XtaskError, cargo, pool};
+use holdfast_fixtures::{ENGINE, SKIPS};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -9,13 +9,16 @@ use holdfast_fixtures::free_ports;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-use xtask::{Output, dist, test};
+use xtask::{Output, dist};
 
 /// The engine that `cargo xtask test` has built; `None`, and a counted line, when the tests run without it.
 fn engine() -> Option<PathBuf> {
-    let engine = std::env::var_os(test::ENGINE).map(PathBuf::from);
+    let engine = std::env::var_os(holdfast_fixtures::ENGINE).map(PathBuf::from);
     if engine.is_none() {
-        test::skip(&format!("packages: {} names no engine", test::ENGINE));
+        holdfast_fixtures::skip(&format!(
+            "packages: {} names no engine",
+            holdfast_fixtures::ENGINE
+        ));
     }
     engine
 }
@@ -107,7 +110,7 @@ fn release_packages_unpack_and_the_binary_serves() {
     );
 
     let Some(package) = files.get(1) else {
-        test::skip("the Debian package: dpkg-deb is missing");
+        holdfast_fixtures::skip("the Debian package: dpkg-deb is missing");
         return;
     };
     let info = run(Command::new("dpkg-deb").arg("--info").arg(package));

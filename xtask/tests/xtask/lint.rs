@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use xtask::lint::{Finding, findings};
 
 /// Each package with its directory and its dependencies.
-const PACKAGES: [(&str, &str, &[&str]); 9] = [
+const PACKAGES: [(&str, &str, &[&str]); 11] = [
     ("holdfast-host", "engine/host", &[]),
     ("holdfast-raft", "engine/protocols/raft", &[]),
     ("holdfast-log", "engine/storage/log", &["holdfast-host"]),
@@ -21,7 +21,9 @@ const PACKAGES: [(&str, &str, &[&str]); 9] = [
         &["holdfast-log", "holdfast-raft"],
     ),
     ("holdfast-kv", "engine/kv", &["holdfast-replica"]),
-    ("holdfast-sim", "sim", &["holdfast-replica", "madsim"]),
+    ("holdfast-keys", "engine/services/keys", &[]),
+    ("holdfast-cluster", "engine/cluster", &["holdfast-kv"]),
+    ("holdfast-sim", "sim", &["holdfast-host", "madsim"]),
     (
         "holdfast-scenarios",
         "scenarios",
@@ -62,6 +64,7 @@ impl Fixture {
         fixture.write("Cargo.toml", &workspace);
         for file in [
             "ARCHITECTURE.md",
+            "CHANGELOG.md",
             "Cargo.lock",
             "LICENSE",
             "README.md",
@@ -100,6 +103,7 @@ impl Fixture {
     fn package(&self, directory: &str, name: &str, dependencies: &[&str]) {
         let layer = match directory.split('/').nth(1).unwrap_or(directory) {
             "protocols" => "protocol",
+            "kv" => "base",
             "services" => "service",
             "reports" | "xtask" => "tools",
             other => other,
@@ -281,7 +285,7 @@ fn a_dependency_on_a_higher_layer_is_found() {
         "{finding}"
     );
     assert!(
-        finding.ends_with("it may depend on the layers [record, tools]"),
+        finding.ends_with("it may depend on the layers [common, record, tools]"),
         "{finding}"
     );
 }
@@ -301,16 +305,28 @@ fn a_dev_dependency_on_a_higher_layer_is_found() {
 }
 
 #[test]
+fn the_simulator_knows_no_engine_and_the_cluster_no_service() {
+    for (directory, dependency) in [
+        ("sim", "holdfast-raft"),
+        ("engine/cluster", "holdfast-keys"),
+    ] {
+        let fixture = Fixture::build();
+        fixture.depend(directory, dependency);
+        let finding = fixture.finding();
+        assert!(
+            finding.contains(&format!("{dependency}, which is not in a lower layer")),
+            "{finding}"
+        );
+    }
+}
+
+#[test]
 fn a_simulator_in_the_engine_is_found() {
     let fixture = Fixture::build();
     fixture.depend("engine/kv", "madsim");
     let findings = fixture.findings();
     let paths: Vec<&Path> = findings.iter().map(|f| f.file.as_path()).collect();
-    assert_eq!(
-        paths,
-        [Path::new("engine/kv/Cargo.toml")],
-        "{findings:#?}"
-    );
+    assert_eq!(paths, [Path::new("engine/kv/Cargo.toml")], "{findings:#?}");
     assert_eq!(
         findings[0].instead,
         "only sim may use madsim directly: depend on sim instead"

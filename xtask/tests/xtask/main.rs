@@ -4,6 +4,5 @@ mod bugs;
 mod dist;
 mod lint;
 mod mirror;
-mod public_api;
 mod shards;
 mod simulate;

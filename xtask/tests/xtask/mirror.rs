@@ -37,7 +37,7 @@ test -e ../clone/uncommitted
 #[test]
 fn mirror_matches_the_work_tree_and_rewrites_only_changed_files() {
     if Command::new("git").arg("--version").output().is_err() {
-        return xtask::test::skip("the CI mirror: git is not installed");
+        return holdfast_fixtures::skip("the CI mirror: git is not installed");
     }
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("bash")

@@ -20,13 +20,13 @@ fn shards(root: &Path, arguments: &Arguments, count: u32) -> Vec<PathBuf> {
             },
         )
         .unwrap();
-        root.join(outcome.folder.relative())
+        root.join(outcome.directory.relative())
     };
     (1..=count).rev().map(run).collect()
 }
 
 fn read(root: &Path, outcome: &Outcome, name: &str) -> String {
-    fs::read_to_string(root.join(outcome.folder.relative()).join(name)).unwrap()
+    fs::read_to_string(root.join(outcome.directory.relative()).join(name)).unwrap()
 }
 
 #[test]
@@ -120,21 +120,25 @@ fn the_gate_runs_the_listed_seeds_and_needs_every_lane_listed() {
     let root = directory.path();
     fs::create_dir(root.join("scenarios")).unwrap();
     fs::write(root.join("scenarios/gate.json"), r#"{"good fast": 12}"#).unwrap();
-    let gate = |lane| {
+    let gate = |lane, rerun| {
         run_with(
             &worker(),
             root,
             &Arguments {
                 gate: true,
+                rerun,
                 ..arguments("good", lane)
             },
         )
     };
 
-    let outcome = gate(Lane::Fast).unwrap();
+    // The seed of the HTML report always runs twice.
+    let outcome = gate(Lane::Fast, false).unwrap();
+    assert_eq!((outcome.seeds, outcome.determinism[0].seeds), (12, 1));
+    let outcome = gate(Lane::Fast, true).unwrap();
     assert_eq!((outcome.seeds, outcome.determinism[0].seeds), (12, 3));
     assert!(
-        gate(Lane::Full)
+        gate(Lane::Full, false)
             .unwrap_err()
             .to_string()
             .ends_with(r#"for "good full""#)

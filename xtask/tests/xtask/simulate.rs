@@ -45,7 +45,7 @@ impl Run {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        let directory = self.outcome().folder.relative();
+        let directory = self.outcome().directory.relative();
         self.dir.path().join(directory).join(name)
     }
 

@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn missing_data_does_not_render_as_nan() {
         let mut only_rare = example();
-        only_rare.wanted = 1000;
+        only_rare.target_results = 1000;
         for data in [Comparison::default(), only_rare] {
             let page = comparison(&data, "");
             assert!(page.contains("copies or more (0 questions)"));

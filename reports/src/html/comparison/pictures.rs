@@ -9,7 +9,7 @@ use holdfast_record::comparison::{Comparison, Way};
 pub fn messages(comparison: &Comparison) -> Picture {
     let lines = lines(comparison, messages_by_copies);
     let points = || lines.iter().flat_map(|line| &line.points);
-    let target = f64::from(comparison.wanted);
+    let target = f64::from(comparison.target_results);
     let chart = Lines {
         title: "The cost of a search, from rare words to common ones",
         subtitle: &subtitle(comparison),
@@ -113,13 +113,13 @@ pub fn measure(comparison: &Comparison, measure: Measure) -> Picture {
 pub fn maintenance(comparison: &Comparison) -> Picture {
     let rows = comparison.ways.iter().map(|strategy| Row {
         name: &strategy.name,
-        value: Some(strategy.upkeep),
-        text: count(strategy.upkeep),
+        value: Some(strategy.maintenance),
+        text: count(strategy.maintenance),
     });
     let chart = Rows {
         title: "Maintenance",
         axis: Axis {
-            scale: Scale::linear(comparison.ways.iter().map(|strategy| strategy.upkeep)),
+            scale: Scale::linear(comparison.ways.iter().map(|strategy| strategy.maintenance)),
             label: "messages per node and hour",
         },
         groups: &[Group {
@@ -147,7 +147,7 @@ fn subtitle(comparison: &Comparison) -> String {
         "{} simulated nodes, {} questions, {} results wanted, seed {}",
         grouped(comparison.nodes.into()),
         grouped(Words::All.flooded(comparison).questions as u64),
-        comparison.wanted,
+        comparison.target_results,
         comparison.seed
     )
 }
