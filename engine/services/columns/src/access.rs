@@ -2,10 +2,8 @@
 
 use crate::error::error_of;
 use holdfast_api::{Scope, auth::Identity};
-use holdfast_columnar::{
-    Catalog,
-    sql::{Name, Result},
-};
+use holdfast_columnar::Catalog;
+use holdfast_sql::{Name, Result};
 
 pub(crate) const READS: Scope = Scope::new("columns:read");
 pub(crate) const WRITES: Scope = Scope::new("columns:write");

@@ -1,6 +1,6 @@
 //! The `[columns]` section of the configuration.
 
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::net::SocketAddr;
 
@@ -15,13 +15,13 @@ pub struct ColumnsSection {
     /// The listen address for ClickHouse clients (HTTP).
     pub clickhouse_listen: Option<SocketAddr>,
     /// The memory shared by all running queries.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub query_bytes: u64,
     /// The memory for the rows of one file, which are sorted and merged together.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub part_bytes: u64,
     /// The maximum number of bytes that one statement may receive or write.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub upload_bytes: u64,
 }
 
@@ -49,21 +49,28 @@ impl ColumnsSection {
             .filter_map(|(key, address)| Some((key, address?)))
     }
 
-    /// Validates the section, and returns an error message that names the key. `is_guarded` means that clients need API
-    /// keys or the network is trusted.
-    pub(crate) fn fault(&self, is_guarded: bool) -> Option<String> {
+    /// Validates the section. `is_guarded` means that clients need API keys or the network is trusted.
+    pub(crate) fn validate(&self, is_guarded: bool) -> Result<(), ConfigError> {
         if !(4 << 10..=1 << 30).contains(&self.part_bytes) || self.query_bytes < 2 * self.part_bytes
         {
-            return Some("columns.part_bytes must be between 4 KiB and 1 GiB, and at most half of columns.query_bytes".into());
+            return Err(ConfigError::new(
+                "columns.part_bytes must be between 4 KiB and 1 GiB, and at most half of columns.query_bytes",
+            ));
         }
-        self.addresses().find_map(|(key, address)| match address.ip().is_loopback() || is_guarded {
-            _ if !self.enabled => Some(format!("{key} is set, but columns.enabled is false")),
-            true => None,
-            false => Some(format!(
-                "{key} is {address}, which is reachable from other machines, and authentication is disabled: any \
-                 client can read and modify all tables. Set auth.mode = \"keys\", listen on 127.0.0.1, or pass \
-                 --insecure (node.insecure = true) if the network is trusted"
-            )),
-        })
+        for (key, address) in self.addresses() {
+            if !self.enabled {
+                return Err(ConfigError::new(format!(
+                    "{key} is set, but columns.enabled is false"
+                )));
+            }
+            if !address.ip().is_loopback() && !is_guarded {
+                return Err(ConfigError::new(format!(
+                    "{key} is {address}, which is reachable from other machines, and authentication is disabled: any \
+                     client can read and modify all tables. Set auth.mode = \"keys\", listen on 127.0.0.1, or pass \
+                     --insecure (node.insecure = true) if the network is trusted"
+                )));
+            }
+        }
+        Ok(())
     }
 }

@@ -1,10 +1,10 @@
 //! The SQL errors of sessions, and the conversion of the node's errors into them.
 
 use holdfast_api::{Problem, ProblemKind};
-use holdfast_columnar::sql::{Error, ErrorKind};
+use holdfast_sql::{Error, ErrorKind};
 
 /// The word that distinguishes a write in a read-only session from other denials. [`Error`] and [`ErrorKind`] are
-/// exhaustive and serialized, so only the message can carry this.
+/// stored and sent between members, so only the message can carry this.
 const READ_ONLY: &str = "read-only";
 
 /// Returns the error for a write in a read-only transaction or request.

@@ -1,22 +1,20 @@
 //! The handle through which sessions access the tables of their node.
 
-use crate::{SessionMutant, Tables, activity::Activities, error::error_of};
+use crate::{Tables, activity::Activities, error::error_of};
 use holdfast_api::{Backend, Consistency, LateGroup, Problem, Scope, budget::admit_write};
-use holdfast_columnar::{
-    Catalog, Command, Done, Mutant, Sizes, Store,
-    sql::{Budget, ErrorKind, Field, Result, Value},
-};
+use holdfast_columnar::{Catalog, Command, Done, Sizes, Store};
 use holdfast_host::{BoxFuture, Disk, Execution, Host};
 use holdfast_planted::planted;
 use holdfast_replica::DiskAccess;
 use holdfast_segments::SegmentsError;
+use holdfast_sql::{Budget, ErrorKind, Field, Result, Value};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     any::Any,
     ops::Deref,
     path::PathBuf,
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -43,8 +41,6 @@ pub struct ColumnsOptions {
     pub upload_bytes: u64,
     /// The maximum size of a log command.
     pub command_bytes: usize,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 /// A page of rows of an [`OwnTable`].
@@ -78,7 +74,6 @@ pub struct Shared {
     pub(crate) backend: Arc<Backend>,
     pub(crate) group: LateGroup,
     pub(crate) options: ColumnsOptions,
-    pub(crate) session_mutant: Option<SessionMutant>,
     pub(crate) own: Vec<OwnTable>,
     pub(crate) budget: Budget,
     pub(crate) jobs: Arc<Semaphore>,
@@ -87,10 +82,6 @@ pub struct Shared {
     pub(crate) activities: Activities,
     /// Held while sequences are committed, so that the statements of one node do not conflict with each other.
     pub(crate) sequence_turn: Semaphore,
-    /// Checks whether all nodes support a data version. Without it, they are assumed to.
-    pub(crate) upgrade_check: OnceLock<Box<dyn Fn(u32) -> BoxFuture<'static, bool> + Send + Sync>>,
-    /// Set once all members are known to read the scale of a `numeric`.
-    pub(crate) stores_scales: AtomicBool,
     /// Held while files are merged.
     pub(crate) merging: Semaphore,
     /// Each PostgreSQL session holds a permit while it is in a statement or a transaction.
@@ -125,16 +116,6 @@ impl Columns {
         options: ColumnsOptions,
         own: Vec<OwnTable>,
     ) -> Columns {
-        Columns::with_session_mutant(backend, group, options, own, None)
-    }
-
-    pub(crate) fn with_session_mutant(
-        backend: Arc<Backend>,
-        group: LateGroup,
-        options: ColumnsOptions,
-        own: Vec<OwnTable>,
-        session_mutant: Option<SessionMutant>,
-    ) -> Columns {
         let (background_tasks, open) = mpsc::unbounded_channel();
         let rng = Mutex::new(StdRng::from_rng(&mut backend.host.rng("columns")));
         let budget = Budget::new(options.query_bytes);
@@ -144,12 +125,9 @@ impl Columns {
             workers: Arc::new(Semaphore::new(backend.host.parallelism())),
             activities: Activities::default(),
             sequence_turn: Semaphore::new(1),
-            upgrade_check: OnceLock::new(),
-            stores_scales: AtomicBool::new(false),
             backend,
             group,
             options,
-            session_mutant,
             own,
             budget,
             jobs,
@@ -205,17 +183,6 @@ impl Columns {
             .await;
     }
 
-    pub(crate) async fn is_upgraded(&self) -> bool {
-        self.supports(holdfast_columnar::DETAILS_SINCE).await
-    }
-
-    pub(crate) async fn supports(&self, version: u32) -> bool {
-        match self.upgrade_check.get() {
-            Some(check) => check(version).await,
-            None => true,
-        }
-    }
-
     /// Runs `work` on the store between two commands. Returns `None` if the cluster has never had a table.
     pub(crate) async fn with_store<T: Send + 'static>(
         &self,
@@ -245,7 +212,7 @@ impl Columns {
     /// Returns a snapshot of the tables. Unless the read is stale, it includes every previously acknowledged
     /// transaction.
     pub(crate) async fn snapshot(&self, consistency: Consistency) -> Result<Catalog> {
-        let consistency = if planted!(self.options.mutant, StaleRead) {
+        let consistency = if planted!("stale-table") {
             Consistency::Stale
         } else {
             consistency

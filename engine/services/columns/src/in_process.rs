@@ -8,7 +8,7 @@ use crate::{
     spool::Spool,
 };
 use holdfast_api::{Problem, auth::Identity};
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Batch, Dialect, ErrorKind, Name, Result, Statement,
     statement::{CopyOptions, Target},
 };

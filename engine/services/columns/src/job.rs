@@ -3,9 +3,9 @@
 
 use crate::{Columns, activity::Activity, query_files::QueryFiles};
 use holdfast_api::Consistency;
-use holdfast_columnar::sql::{Batch, Context, Cursor, ErrorKind, Files, Result, Scanned};
 use holdfast_host::{Disk, Execution, Moment, contained};
 use holdfast_segments::SegmentsError;
+use holdfast_sql::{Batch, Context, Cursor, ErrorKind, Files, Result, Scanned};
 use std::{
     cell::{Cell, RefCell},
     sync::{Arc, Weak},
@@ -63,7 +63,7 @@ impl Job<'_, '_> {
             let mut context = Context {
                 files,
                 budget: &self.columns.budget,
-                is_wanted: &|| self.check().is_ok(),
+                should_continue: &|| self.check().is_ok(),
                 scanned: self.scanned.get(),
             };
             let next = cursor.next(&mut context);
@@ -116,7 +116,7 @@ impl Columns {
     }
 
     pub(crate) async fn report(&self, failure: Option<SegmentsError>) {
-        if let Some(corruption @ SegmentsError::Damaged { .. }) = failure {
+        if let Some(corruption @ SegmentsError::Corrupt { .. }) = failure {
             // The state machine records the corruption, so that the file is fetched from another member.
             let _ = self
                 .with_store(Consistency::Stale, |_, _| Err::<(), _>(corruption))

@@ -1,25 +1,22 @@
 //! Starts the Raft group of the tables, and the listeners for PostgreSQL and ClickHouse clients.
 
 use crate::{
-    Columns, ColumnsOptions, ColumnsSection, OwnTable, Tables,
-    api::SERVICE,
-    catalog::user_tables,
-    clickhouse,
-    columnar::{Sizes, StoreOptions},
-    postgres,
+    Columns, ColumnsOptions, ColumnsSection, OwnTable, Tables, api::SERVICE, catalog::user_tables,
+    clickhouse, postgres,
 };
 use holdfast_api::{
-    Parts, Server,
+    ConfigError, Parts, Server,
     launch::{
         GroupSpec, LaunchError, Launcher, Manifest, NodeSettings, Setup, StartContext, StateKind,
         Step,
     },
     lifecycle::{HealthCheck, Lifecycle},
 };
+use holdfast_columnar::{Sizes, StoreOptions};
 use holdfast_host::{BoxFuture, Disk, Listener, race::both};
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-#[doc(hidden)]
+/// The routes, Raft group and tasks of the column store.
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     has_alarm: true,
@@ -45,8 +42,8 @@ struct Listeners {
 }
 
 impl Launcher for ColumnsSection {
-    fn validate(&self, node: &NodeSettings) -> Option<String> {
-        self.fault(node.is_insecure || node.has_auth)
+    fn validate(&self, node: &NodeSettings) -> Result<(), ConfigError> {
+        ColumnsSection::validate(self, node.is_insecure || node.has_auth)
     }
 
     fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {
@@ -105,18 +102,14 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
         directory: directory.clone(),
         identity: context.setup.node.cluster_id,
         sizes,
-        mends: true,
-        mutant: context.setup.planted.get(),
+        repairs: true,
     };
-    let mutant = context.setup.planted.get();
     let open = move |disk: &mut dyn Disk, repairs| {
         let options = StoreOptions {
-            mends: repairs,
+            repairs,
             ..store.clone()
         };
-        let mut tables = Tables::open(disk, options)?;
-        tables.mutant = mutant;
-        Ok(tables)
+        Tables::open(disk, options)
     };
     let (group, mut local) = context.add_group(&GROUP, open, Tables::due);
 
@@ -127,21 +120,10 @@ async fn start_group(section: &ColumnsSection, context: &mut StartContext) -> Co
         query_bytes: section.query_bytes as usize,
         upload_bytes: section.upload_bytes,
         command_bytes: context.setup.node.command_bytes,
-        mutant: context.setup.planted.get(),
     };
     let system_tables: Vec<OwnTable> = context.setup.resources.remove().unwrap_or_default();
-    let columns = Columns::with_session_mutant(
-        context.backend(),
-        group,
-        options,
-        system_tables,
-        context.setup.planted.get(),
-    );
+    let columns = Columns::new(context.backend(), group, options, system_tables);
 
-    let cluster = context.cluster.clone();
-    columns
-        .upgrade_check
-        .get_or_init(|| Box::new(move |version| cluster.supports(version)));
     let maintained = columns.clone();
     context.spawn("columns-cleanup", columns.clear_up());
     context.spawn("columns", async move {

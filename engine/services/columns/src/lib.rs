@@ -14,13 +14,11 @@ mod activity;
 pub mod api;
 mod catalog;
 pub mod clickhouse;
-mod compat;
 mod config;
-#[deprecated(note = "it rewrites a whole table after a deletion; use `publish`")]
-pub mod delta;
 mod error;
 mod handle;
 mod in_process;
+pub mod inline;
 mod input;
 mod job;
 mod launch;
@@ -38,13 +36,9 @@ mod upload;
 
 pub use config::ColumnsSection;
 pub use handle::{Columns, ColumnsOptions, OwnTable, Page};
-pub use holdfast_columnar as columnar;
-pub use holdfast_columnar::sql;
 pub use input::file;
 pub use launch::MANIFEST;
-pub use machine::{Due, MachineMutant, Tables};
+pub use machine::{Due, Tables};
 pub use output::FileEncoder;
-#[doc(hidden)]
 pub use publish::PublishLauncher;
 pub use publish::PublishSection;
-pub use session::SessionMutant;

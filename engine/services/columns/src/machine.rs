@@ -12,14 +12,6 @@ use tokio::sync::watch;
 /// Signals every change to the tables, so that maintenance checks them again.
 pub type Due = watch::Receiver<()>;
 
-/// A planted bug in the state machine.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineMutant {
-    /// The first command after a snapshot is taken to be included in it.
-    SkipsAfterSnapshot,
-}
-
 /// All tables of a node. The log retains the commands after the last
 /// [`persist`](holdfast_replica::DiskMachine::persist).
 pub struct Tables {
@@ -29,7 +21,6 @@ pub struct Tables {
     /// The version that is being sent to another replica.
     pinned: Option<Version>,
     changed: watch::Sender<()>,
-    pub(crate) mutant: Option<MachineMutant>,
     /// Set only by the planted bug.
     skips_next_command: bool,
 }
@@ -44,10 +35,10 @@ impl Tables {
             owner: "columns",
             directory: options.directory.clone(),
             identity: options.identity,
-            mends: options.mends,
-            damage: Arc::default(),
+            repairs: options.repairs,
+            repairable_corruption: Arc::default(),
         };
-        let noted = marked_corrupt(disk, &files.directory)?.filter(|_| files.mends);
+        let noted = marked_corrupt(disk, &files.directory)?.filter(|_| files.repairs);
         let mut store = Store::open(disk, options)?;
         let used = store.segments().current();
         match noted.filter(|file| {
@@ -55,16 +46,15 @@ impl Tables {
                 .iter()
                 .any(|segment| segment.file_name() == *file)
         }) {
-            Some(file) => Err(SegmentsError::Damaged {
+            Some(file) => Err(SegmentsError::Corrupt {
                 file,
-                why: "detected earlier",
+                reason: "detected earlier",
             }),
             None => Ok(Tables {
                 store,
                 files,
                 pinned: None,
                 changed: watch::Sender::new(()),
-                mutant: None,
                 skips_next_command: false,
             }),
         }
@@ -128,7 +118,7 @@ impl SegmentMachine for Tables {
 
     fn install(&mut self, disk: &mut dyn Disk, source: &Path) -> Result<(), DiskMachineError> {
         self.changed.send_replace(());
-        self.skips_next_command = planted!(self.mutant, MachineMutant::SkipsAfterSnapshot);
+        self.skips_next_command = planted!("entry-skipped-after-snapshot");
         let files = self.files.clone();
         self.work(disk, |store, disk| {
             let manifest = files.receive(disk, store.segments(), source)?;

@@ -2,15 +2,13 @@
 
 use crate::{Columns, Due, handle::BackgroundTask, job::JobLimits, session::Session};
 use holdfast_api::Consistency;
-use holdfast_columnar::{
-    Command, Merge, MergePolicy,
-    sql::{Name, Result, time::HOUR},
-};
+use holdfast_columnar::{Command, Merge, MergePolicy};
 use holdfast_host::{BoxFuture, Disk};
 use holdfast_replica::{
     DiskHandle,
     tasks::{Next, Schedule, Task, TaskResult},
 };
+use holdfast_sql::{Name, Result, time::HOUR};
 use std::{path::PathBuf, time::Duration};
 
 /// The minimum interval between runs, which coalesces bursts of changes.
@@ -134,7 +132,6 @@ impl Columns {
         let _turn = self.merging.acquire().await;
         let options = &self.options;
         let sizes = options.sizes;
-        let mutant = options.mutant;
         let min_freed_bytes = if policy == MergePolicy::Usual {
             MIN_FREED_BYTES
         } else {
@@ -151,7 +148,7 @@ impl Columns {
             });
             let catalog = catalog.await?.unwrap_or_default();
             let merged = self.job(JobLimits::default(), move |job| {
-                Merge::plan(&catalog, policy, sizes, mutant)
+                Merge::plan(&catalog, policy, sizes)
                     .map(|merge| job.read(|files| merge.run(files)))
                     .transpose()
             });

@@ -2,11 +2,9 @@
 
 use crate::{Columns, spool::Spool};
 use holdfast_api::budget::Budgets;
-use holdfast_columnar::{
-    DiskFiles,
-    sql::{ErrorKind, FileName, Files, Result, Scratch, Task},
-};
+use holdfast_columnar::DiskFiles;
 use holdfast_host::{Disk, contained};
+use holdfast_sql::{ErrorKind, FileName, Files, Result, Scratch, Task};
 use std::ops::Range;
 
 /// The free space is checked each time a temporary file has grown by this much.

@@ -8,9 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_api::{BrokenOff, ReplyBody, budget};
-use holdfast_columnar::sql::{
-    Batch, Cursor, ErrorKind, Field, Query, Reservation, Result, SqlType, Table,
-};
+use holdfast_sql::{Batch, Cursor, ErrorKind, Field, Query, Reservation, Result, SqlType, Table};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -55,7 +53,7 @@ impl Returned {
         Ok(())
     }
 
-    pub fn first_row(&self) -> Vec<holdfast_columnar::sql::Value> {
+    pub fn first_row(&self) -> Vec<holdfast_sql::Value> {
         self.batches
             .first()
             .map_or(Vec::new(), |batch| batch.row(0))
@@ -238,7 +236,8 @@ impl ResultStream {
         if let Some(running) = running.as_ref().filter(|_| bytes.len() >= CHUNK_BYTES) {
             self.reserve_buffers(BUFFERED_CHUNKS * bytes.len() + running.batch_bytes)?;
         }
-        (self.rows, self.running) = (self.rows + rows as u64, running);
+        self.rows += rows as u64;
+        self.running = running;
         Ok(bytes)
     }
 

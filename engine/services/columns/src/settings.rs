@@ -1,6 +1,6 @@
 //! Session settings, keyed by their lowercase PostgreSQL names. Each is implemented, listed here, or rejected.
 
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Dialect, Error, ErrorKind, Name, Result, SessionZone, Type, Value, excerpt, statement::Modes,
     time::Interval,
 };

@@ -2,8 +2,8 @@
 
 use crate::{Columns, error::error_of, handle::BackgroundTask};
 use holdfast_api::table::Call;
-use holdfast_columnar::sql::{ErrorKind, Result};
 use holdfast_host::{Disk, OpenMode, read_exact_at, write_all_at};
+use holdfast_sql::{ErrorKind, Result};
 use std::{
     cell::RefCell,
     io::{self, Read, Seek, SeekFrom},

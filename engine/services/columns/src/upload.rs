@@ -2,10 +2,8 @@
 
 use crate::{Columns, spool::Spool};
 use holdfast_api::Consistency;
-use holdfast_columnar::{
-    Command, Done, File, Transaction,
-    sql::{ErrorKind, Result},
-};
+use holdfast_columnar::{Command, Done, File, Transaction};
+use holdfast_sql::{ErrorKind, Result};
 use std::sync::Arc;
 
 /// The maximum size of an upload chunk in one command.

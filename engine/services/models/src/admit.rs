@@ -1,7 +1,6 @@
 //! Validation of an uploaded file before it becomes a version.
 
 use crate::{
-    Blob, Version,
     entry::{Entry, Packed},
     inputs::{Layout, arrange},
     runner::{join, rows_of, run},
@@ -11,6 +10,7 @@ use crate::{
 };
 use bytes::Bytes;
 use holdfast_host::Host;
+use holdfast_models_state::record::{Blob, Version};
 use holdfast_onnx::{File, prove_independent_rows};
 use holdfast_tensor::{
     Failed, Mismatch, Model, ModelError, Named, Spec, Tensor,
@@ -126,7 +126,8 @@ impl Runtimes {
     ) -> Result<Admitted, AdmitError> {
         let mut notes = Vec::new();
         if let Some(converted) = holdfast_boosters::convert(&upload.file)? {
-            (upload.file, notes) = (converted.onnx.into(), converted.notes);
+            upload.file = converted.onnx.into();
+            notes = converted.notes;
         }
         let description = holdfast_onnx::describe(&upload.file)?;
         let takes_text = description.metadata.contains_key(TOKENIZER_KEY);

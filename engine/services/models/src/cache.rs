@@ -1,11 +1,12 @@
 //! A node's in-memory models, kept in sync with the tables.
 
 use crate::{
-    Model, ModelsConfig, Mutant, Version, VersionStats, lock, names::no_model, runner::Runner,
-    runtimes::Runtimes, store::Store, tally::Tally,
+    ModelsConfig, VersionStats, lock, names::no_model, runner::Runner, runtimes::Runtimes,
+    store::Store, tally::Tally,
 };
 use holdfast_api::{Consistency, Problem, ProblemKind};
 use holdfast_flags::bucket::{Algorithm, Salted};
+use holdfast_models_state::record::{Model, Version};
 use holdfast_planted::planted;
 use holdfast_tensor::categories::Encoder;
 use std::{
@@ -19,24 +20,6 @@ use tokio::sync::{OnceCell, watch};
 const SPARE_VERSIONS: usize = 4;
 /// The initial and maximum exponential backoff after a failure to read the tables or to load a version.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
-
-/// A planted bug in the way that a node switches between revisions.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SwitchMutant {
-    /// A change returns before the node that received it has switched.
-    NotAwaited,
-    /// A node switches only when a request needs a newer revision.
-    OnlyOnDemand,
-    /// Every request reads the current revision from the cluster.
-    ReadEachTime,
-    /// The units of a canary are drawn again in each revision.
-    CanaryRedrawn,
-    /// A version serves requests without having run before.
-    NotWarmedUp,
-    /// A node looks for changes only every ten seconds.
-    PolledRarely,
-}
 
 /// One revision of a model, with its routed versions loaded. A request uses the same revision throughout.
 pub(crate) struct Served {
@@ -92,26 +75,16 @@ struct State {
 pub(crate) struct ModelCache {
     pub store: Store,
     pub runtimes: Runtimes,
-    pub mutant: Option<Mutant>,
-    pub switch_mutant: Option<SwitchMutant>,
     load_time: Duration,
     max_bytes: u64,
     state: Mutex<State>,
 }
 
 impl ModelCache {
-    pub fn new(
-        store: Store,
-        runtimes: Runtimes,
-        section: &ModelsConfig,
-        mutant: Option<Mutant>,
-        switch_mutant: Option<SwitchMutant>,
-    ) -> ModelCache {
+    pub fn new(store: Store, runtimes: Runtimes, section: &ModelsConfig) -> ModelCache {
         ModelCache {
             store,
             runtimes,
-            mutant,
-            switch_mutant,
             load_time: section.load_time,
             max_bytes: section.loaded_bytes,
             state: Mutex::default(),
@@ -143,7 +116,7 @@ impl ModelCache {
             .served(name)
             .filter(|served| !served.model.is_deleted() && is_sufficient(&served.model));
         if let Some(served) = known
-            && !planted!(self.switch_mutant, SwitchMutant::ReadEachTime)
+            && !planted!("routes-read-each-time")
         {
             return Ok(served);
         }
@@ -219,7 +192,6 @@ impl ModelCache {
             model,
             encoder,
             tally,
-            self.mutant,
         ))
     }
 
@@ -281,8 +253,7 @@ let mut version = self.store.version(name, number).await?;
                 host.sleep(self.load_time).await;
             }
             let runtimes = self.runtimes.clone();
-            let mutant = self.switch_mutant;
-            let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file, mutant), version)).await;
+            let (model, version) = host.blocking(move |_| (runtimes.warm(&mut version, &file), version)).await;
             let (model, encoder) = model.map_err(|reason| unloadable(&reason.to_string()))?;
             tracing::info!(model = name, version = number, took = ?host.now().since(began), "model version loaded");
             Ok(self.ready(name, version, model, encoder))
@@ -331,7 +302,7 @@ let mut version = self.store.version(name, number).await?;
         }
         let salts = [model.canary, model.shadow].map(|share| {
             let mut salt = format!("{}/{}", model.name, share.map_or(0, |share| share.version));
-            if planted!(self.switch_mutant, SwitchMutant::CanaryRedrawn) {
+            if planted!("canary-redrawn") {
                 salt += &model.revision.to_string();
             }
             Salted::new(Algorithm::Murmur3, &salt)
@@ -346,7 +317,7 @@ let mut version = self.store.version(name, number).await?;
         let mut state = lock(&self.state);
         let is_newer = state.served.get(&name).is_none_or(|old| {
             (old.model.revision, old.runners.len()) < (new.model.revision, new.runners.len())
-                || planted!(self.mutant, OlderRoutesInstalled)
+                || planted!("older-routes-installed")
         });
         if is_newer {
             tracing::info!(
@@ -399,15 +370,13 @@ let mut version = self.store.version(name, number).await?;
                 if changed.changed().await.is_err() {
                     return;
                 }
-                if planted!(self.switch_mutant, SwitchMutant::PolledRarely) {
+                if planted!("revisions-polled-rarely") {
                     host.sleep(Duration::from_secs(10)).await;
                 }
             }
             for model in models {
                 seen = model.revision;
-                if planted!(self.switch_mutant, SwitchMutant::OnlyOnDemand)
-                    && self.served(&model.name).is_some()
-                {
+                if planted!("switched-on-demand") && self.served(&model.name).is_some() {
                     continue;
                 }
                 lock(&self.state)

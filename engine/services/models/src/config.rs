@@ -1,25 +1,24 @@
-use holdfast_api::units;
+use holdfast_api::ConfigError;
 use serde::Deserialize;
 use std::{path::PathBuf, time::Duration};
 
 /// `[models]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ModelsConfig {
     /// Whether this node stores and serves models. Must be the same on all members.
     pub enabled: bool,
     /// The maximum size of an ONNX file that a client may add.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub file_bytes: u64,
     /// The maximum total size of the files whose models a node has loaded.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub loaded_bytes: u64,
     /// The maximum size of a prediction request.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub request_bytes: u64,
     /// Timeout for a prediction, unless the request specifies its own.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub timeout: Duration,
     /// The number of threads for one run in rten or ONNX Runtime.
     pub threads: usize,
@@ -50,18 +49,20 @@ impl Default for ModelsConfig {
 }
 
 impl ModelsConfig {
-    /// Returns an error message if the configuration is invalid.
-    pub fn fault(&self) -> Option<String> {
+    /// Checks that the values are within their limits.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        if !(1..=256).contains(&self.threads) {
+            return Err(ConfigError::new("models.threads must be between 1 and 256"));
+        }
         let sizes = [self.file_bytes, self.request_bytes];
-        let fault = if !(1..=256).contains(&self.threads) {
-            "models.threads must be between 1 and 256"
-        } else if !sizes.iter().all(|size| (1024..=2 << 30).contains(size)) {
-            "models.file_bytes and models.request_bytes must be between 1KiB and 2GiB"
-        } else if self.timeout.is_zero() {
-            "models.timeout must be greater than zero"
-        } else {
-            return None;
-        };
-        Some(fault.to_owned())
+        if !sizes.iter().all(|size| (1024..=2 << 30).contains(size)) {
+            return Err(ConfigError::new(
+                "models.file_bytes and models.request_bytes must be between 1KiB and 2GiB",
+            ));
+        }
+        if self.timeout.is_zero() {
+            return Err(ConfigError::new("models.timeout must be greater than zero"));
+        }
+        Ok(())
     }
 }

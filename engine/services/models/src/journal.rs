@@ -1,12 +1,8 @@
 //! The prediction log. Each node buffers predictions in pages, and proposes them asynchronously, off the response path.
 
-use crate::{
-    apply::{Command, Page},
-    entry::Entry,
-    lock,
-    store::Store,
-};
+use crate::{entry::Entry, lock, store::Store};
 use holdfast_api::{Consistency, Problem, ProblemKind};
+use holdfast_models_state::apply::{Command, Page};
 use holdfast_tables::params;
 use std::{
     collections::{BTreeMap, VecDeque},

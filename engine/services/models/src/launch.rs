@@ -1,15 +1,16 @@
 //! Starts model serving and its Raft group.
 
-use crate::{Models, ModelsConfig, Server, api::SERVICE, server::ServerOptions, with_grpc};
-use holdfast_api::launch::{
-    GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step,
+use crate::{ModelsConfig, Server, api::SERVICE, with_grpc};
+use holdfast_api::{
+    ConfigError,
+    launch::{GroupSpec, Launcher, Manifest, NodeSettings, StartContext, StateKind, Step},
 };
-use holdfast_onnx::Exact;
+use holdfast_models_state::apply::Models;
 use holdfast_tables::Services;
 use holdfast_tensor::Runtime;
 use std::sync::Arc;
 
-#[doc(hidden)]
+/// The routes, Raft group and tasks of model serving.
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     has_alarm: true,
@@ -43,8 +44,8 @@ const GROUP: GroupSpec = GroupSpec {
 const CACHE_BYTES: u64 = 8 << 20;
 
 impl Launcher for ModelsConfig {
-    fn validate(&self, _node: &NodeSettings) -> Option<String> {
-        self.fault()
+    fn validate(&self, _node: &NodeSettings) -> Result<(), ConfigError> {
+        ModelsConfig::validate(self)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -58,25 +59,15 @@ impl Launcher for ModelsConfig {
 }
 
 fn start(section: &ModelsConfig, context: &mut StartContext) {
-    let mutant = context.setup.planted.get();
-    let services = move || Services::new().with(Models { mutant });
+    let services = || Services::new().with(Models);
     let (group, mut local) = context.add_table_group(&GROUP, CACHE_BYTES, services);
 
     let mut runtimes: Vec<Arc<dyn Runtime>> = context.setup.resources.remove().unwrap_or_default();
     // Only the simulator adds a runtime in this way.
-    let simulated: Option<fn() -> Arc<dyn Runtime>> = context.setup.planted.get();
+    let simulated: Option<fn() -> Arc<dyn Runtime>> = context.setup.overrides.get();
     runtimes.extend(simulated.map(|create| create()));
 
-    let options = ServerOptions {
-        section: section.clone(),
-        runtimes,
-        exact: Exact {
-            mutant: context.setup.planted.get(),
-        },
-        mutant,
-        switch_mutant: context.setup.planted.get(),
-    };
-    let server = Server::with_options(group, context.backend(), options);
+    let server = Server::new(group, context.backend(), section.clone(), runtimes);
     context.services.push(server.clone());
     context.add_grpc(|grpc| with_grpc(grpc, &server));
     context.add_part(server.clone());

@@ -1,6 +1,6 @@
 //! Serves machine-learning models.
 //!
-//! - [`Models`] is a table service in its own Raft group. It stores files, versions, routes and the prediction log.
+//! - [`Models`](holdfast_models_state::apply::Models) is a table service in its own Raft group. It stores files, versions, routes and the prediction log.
 //! - A [`Server`] on each node keeps the routed versions in memory, and serves requests without contacting other nodes.
 //!   Each version has its own queue, so a batch never mixes versions.
 //! - [`api`] has the model repository operations and the Open Inference Protocol.
@@ -11,17 +11,17 @@
 mod admit;
 pub mod api;
 mod cache;
-mod compat;
 mod config;
 mod embed;
 mod entry;
-mod inputs;
+pub mod inputs;
+pub mod insight;
 mod journal;
 mod launch;
 mod lifecycle;
 mod names;
 mod oip;
-mod queue;
+pub mod queue;
 mod runner;
 mod runtimes;
 mod server;
@@ -32,19 +32,12 @@ mod trial;
 mod upload;
 mod watch;
 
-pub use apply::Models;
-pub use cache::SwitchMutant;
-pub use compat::*;
 pub use config::ModelsConfig;
 pub use launch::MANIFEST;
-pub use mutant::Mutant;
-pub use oip::with_grpc;
-pub use record::{Blob, Changed, Model, Role, Share, Tuning, Version};
+pub use oip::{read_triton_config, with_grpc};
 pub use server::Server;
 pub use tally::VersionStats;
 pub use watch::{Drift, Prediction, Repeated, Shadowing};
-
-use holdfast_models_state::{apply, mutant, record};
 
 use std::sync::{Mutex, MutexGuard};
 

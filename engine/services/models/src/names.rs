@@ -1,7 +1,7 @@
 //! Checks the names of models and aliases in requests.
 
-use crate::{apply::RegistryError, record::is_reserved};
 use holdfast_api::Problem;
+use holdfast_models_state::{apply::RegistryError, record::is_reserved};
 
 pub(crate) fn no_model(name: &str) -> Problem {
     RegistryError::no_model(name).into()

@@ -1,7 +1,7 @@
 //! The request queue of one version, and its batching policy. It owns no clock or task.
 
-use crate::{Mutant, Tuning};
 use holdfast_host::Moment;
+use holdfast_models_state::record::Tuning;
 use holdfast_planted::planted;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,21 +9,25 @@ use std::{collections::BTreeMap, time::Duration};
 const MAX_BYTES: usize = 256 << 20;
 
 /// A request in the queue.
-pub(crate) struct Waiting<T> {
+pub struct Waiting<T> {
+    /// The request itself.
     pub item: T,
     /// The priority; lower values run first.
     pub priority: u64,
+    /// The number of rows.
     pub rows: usize,
+    /// The size of the inputs.
     pub bytes: usize,
     /// The row shapes. Requests with equal shapes can be batched; a request with `None` runs alone.
     pub kind: Option<Vec<usize>>,
+    /// The time at which it was queued.
     pub arrived: Moment,
     /// The time from which the request is dropped instead of run.
     pub deadline: Moment,
 }
 
 /// The next action for a worker.
-pub(crate) enum Step<T> {
+pub enum Step<T> {
     /// Run these requests as one batch.
     Run(Vec<Waiting<T>>),
     /// Wait for more requests, until this time at the latest.
@@ -32,25 +36,31 @@ pub(crate) enum Step<T> {
     Rest,
 }
 
-pub(crate) struct Queue<T> {
+/// The requests that wait for one version.
+pub struct Queue<T> {
     /// The queued requests, ordered by priority and then by arrival.
     waiting: BTreeMap<(u64, u64), Waiting<T>>,
     arrivals: u64,
     bytes: usize,
-    mutant: Option<Mutant>,
 }
 
-impl<T> Queue<T> {
-    pub fn new(mutant: Option<Mutant>) -> Self {
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
         Queue {
             waiting: BTreeMap::new(),
             arrivals: 0,
             bytes: 0,
-            mutant,
         }
     }
+}
 
-    pub fn len(&self) -> usize {
+impl<T> Queue<T> {
+    /// Returns the total size of the queued inputs.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn len(&self) -> usize {
         self.waiting.len()
     }
 
@@ -62,7 +72,8 @@ impl<T> Queue<T> {
         is_live: impl Fn(&T) -> bool,
     ) -> Vec<T> {
         let now = request.arrived;
-        (self.arrivals, self.bytes) = (self.arrivals + 1, self.bytes + request.bytes);
+        self.arrivals += 1;
+        self.bytes += request.bytes;
         self.waiting
             .insert((request.priority, self.arrivals), request);
         let is_over = |queue: &Self| {
@@ -112,7 +123,7 @@ impl<T> Queue<T> {
             {
                 Some(batch) if batch.is_full => {}
                 Some(batch) if batch.rows + request.rows > tuning.batch_rows => {
-                    dead.extend(planted!(self.mutant, OverflowLost).then_some(*key));
+                    dead.extend(planted!("overflow-lost").then_some(*key));
                     batch.is_full = true;
                 }
                 Some(batch) => batch.add(*key, request.rows, due, tuning),
@@ -158,110 +169,10 @@ struct PendingBatch<'a> {
 impl PendingBatch<'_> {
     fn add(&mut self, key: (u64, u64), rows: usize, due: Moment, tuning: &Tuning) {
         self.keys.push(key);
-        (self.rows, self.due) = (self.rows + rows, self.due.min(due));
+        self.rows += rows;
+        self.due = self.due.min(due);
         self.is_full = self.kind.is_none()
             || self.rows >= tuning.batch_rows
             || self.keys.len() >= tuning.queue;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const TUNING: Tuning = Tuning {
-        batch_rows: 4,
-        delay_micros: 10_000,
-        queue: 5,
-        instances: 1,
-        log_percent: 0.0,
-        log_bytes: 0,
-    };
-
-    fn at(millis: u64) -> Moment {
-        Moment::from_nanos(millis * 1_000_000)
-    }
-
-    fn request(item: char, rows: usize, width: usize) -> Waiting<char> {
-        Waiting {
-            item,
-            priority: 5,
-            rows,
-            bytes: 1,
-            kind: Some(vec![width]),
-            arrived: at(0),
-            deadline: at(1_000),
-        }
-    }
-
-    /// Returns the refused requests, and then the steps at a time until the queue waits or rests.
-    fn steps(requests: Vec<Waiting<char>>, millis: u64) -> String {
-        let mut queue = Queue::new(None);
-        let is_live = |item: &char| *item != 'x';
-        let rejected = requests
-            .into_iter()
-            .flat_map(|request| queue.push(request, &TUNING, is_live));
-        let mut trace: String = rejected.map(|item| format!("-{item} ")).collect();
-        loop {
-            match queue.next(at(millis), &TUNING, is_live) {
-                Step::Run(batch) => {
-                    trace.extend(batch.iter().map(|request| request.item).chain([' ']))
-                }
-                Step::Wait(until) => return format!("{trace}until {:?}", until.since(at(0))),
-                Step::Rest => {
-                    assert_eq!(queue.bytes, 0);
-                    return trace + "rest";
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn full_batches_run_immediately_and_partial_batches_after_the_delay() {
-        let requests = || {
-            vec![
-                request('a', 1, 7),
-                request('b', 3, 8),
-                request('c', 2, 7),
-                request('d', 2, 8),
-                request('e', 9, 9),
-            ]
-        };
-        assert_eq!(steps(requests(), 9), "b e until 10ms");
-        assert_eq!(steps(requests(), 10), "ac b d e rest");
-        let unbatched = |item| Waiting {
-            kind: None,
-            ..request(item, 1, 7)
-        };
-        assert_eq!(steps(vec![unbatched('a'), unbatched('b')], 0), "a b rest");
-    }
-
-    #[test]
-    fn urgent_requests_go_first_and_displace_others() {
-        let mut requests = Vec::from_iter("abcdef".chars().map(|item| request(item, 2, 7)));
-        requests.push(Waiting {
-            priority: 1,
-            ..request('u', 2, 7)
-        });
-        assert_eq!(steps(requests, 10), "-f -e ua bc d rest");
-    }
-
-    #[test]
-    fn expired_and_abandoned_requests_never_run_and_free_queue_capacity() {
-        let requests = || {
-            vec![
-                Waiting {
-                    deadline: at(6),
-                    ..request('a', 1, 7)
-                },
-                request('x', 1, 7),
-                request('b', 1, 7),
-            ]
-        };
-        assert_eq!(steps(requests(), 0), "until 3ms");
-        assert_eq!(steps(requests(), 3), "ab rest");
-        assert_eq!(steps(requests(), 10), "b rest");
-        let requests = "xxxxxa".chars().map(|item| request(item, 1, 7));
-        assert_eq!(steps(requests.collect(), 10), "a rest");
     }
 }

@@ -1,16 +1,17 @@
 //! A version in memory, and the tasks that run its batches.
 
 use crate::{
-    Mutant, Tuning, Version,
     inputs::Layout,
     lock,
     queue::{Queue, Step, Waiting},
     tally::Tally,
 };
-use holdfast_api::{Problem, ProblemKind, units::format_duration};
+use holdfast_api::{Problem, ProblemKind};
 use holdfast_host::{Host, contained, race::first};
+use holdfast_models_state::record::{Tuning, Version};
 use holdfast_planted::planted;
 use holdfast_tensor::{Failed, Model, Signature, Tensor, categories::Encoder};
+use holdfast_units::format_duration;
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -36,7 +37,6 @@ pub(crate) struct Runner {
     host: Host,
     state: Mutex<State>,
     arrived: Notify,
-    mutant: Option<Mutant>,
 }
 
 struct State {
@@ -120,10 +120,9 @@ impl Runner {
         model: Box<dyn Model>,
         encoder: Encoder,
         tally: Arc<Tally>,
-        mutant: Option<Mutant>,
     ) -> Runner {
         let state = State {
-            queue: Queue::new(mutant),
+            queue: Queue::default(),
             workers: 0,
             tuning: Tuning::default(),
         };
@@ -135,7 +134,6 @@ impl Runner {
             host: host.clone(),
             state: Mutex::new(state),
             arrived: Notify::new(),
-            mutant,
         }
     }
 
@@ -286,7 +284,7 @@ impl Runner {
         let rows = batch.iter().map(|request| request.rows).sum();
         let inputs = batch.iter().map(|request| &request.item.inputs[..]);
         let joined = (batch.len() > 1).then(|| join(inputs)).flatten();
-        if planted!(self.mutant, ScatteredByArrival) {
+        if planted!("scattered-by-arrival") {
             batch.sort_by_key(|request| request.arrived);
         }
         match joined.map(|inputs| self.run_counted(&inputs)) {
@@ -303,7 +301,7 @@ impl Runner {
                     start += request.rows;
                 }
             }
-            Some(Err(problem)) if planted!(self.mutant, BatchFailsTogether) => {
+            Some(Err(problem)) if planted!("batch-fails-together") => {
                 batch
                     .into_iter()
                     .for_each(|request| drop(request.item.reply.send(Err(problem.clone()))));

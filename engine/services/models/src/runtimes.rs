@@ -1,12 +1,12 @@
 //! The runtimes of a node, and the choice among them for a new version.
 
 use crate::{
-    SwitchMutant, Version,
     runner::run,
     trial::{synthetic_tensor, try_synthetic},
     upload::Upload,
 };
 use holdfast_host::{Host, contained};
+use holdfast_models_state::record::Version;
 use holdfast_onnx::{Description, prove_independent_rows};
 use holdfast_planted::planted;
 use holdfast_tensor::{
@@ -76,12 +76,11 @@ impl Runtimes {
         &self,
         version: &mut Version,
         file: &[u8],
-        mutant: Option<SwitchMutant>,
     ) -> Result<(Box<dyn Model>, Encoder), LoadError> {
         // Earlier releases enabled batching without this proof.
         version.is_batched &= prove_independent_rows(file).is_ok();
         let model = load(self.named(&version.runtime)?, file)?;
-        if !planted!(mutant, SwitchMutant::NotWarmedUp) {
+        if !planted!("not-warmed-up") {
             // Some models reject synthetic inputs, but are still served.
             let _ = try_synthetic(&*model);
         }

@@ -1,16 +1,14 @@
 //! A node's model server: predictions, changes and background tasks.
 
 use crate::{
-    Changed, Model, ModelsConfig, Mutant, Share, SwitchMutant, Version,
+    ModelsConfig,
     admit::Admitted,
-    apply::{Order, Placing},
     cache::{ModelCache, Served},
     entry::{Entry, Packed},
     inputs::arrange,
     journal::{Id, Journal, MAX_ENTRY_BYTES},
     lock,
     names::check_name,
-    record::{BUCKETS, is_within},
     runner::{Runner, Urgency},
     runtimes::Runtimes,
     store::Store,
@@ -25,6 +23,10 @@ use holdfast_host::{
 use holdfast_inference::{
     Malformed, Output, Parameter, Reply, Request, RequestedOutput, WARNING, classify,
 };
+use holdfast_models_state::{
+    apply::{Order, Placing},
+    record::{BUCKETS, Changed, Model, Share, Version, is_within},
+};
 use holdfast_onnx::Exact;
 use holdfast_planted::planted;
 use holdfast_tables::Caller;
@@ -38,8 +40,6 @@ use tokio::sync::watch;
 
 /// The default request priority.
 pub(crate) const PRIORITY: u64 = 5;
-/// The data version from which nodes encode categories. An older node would take their values for codes.
-const CATEGORIES_SINCE: u32 = 29;
 const MAX_ID_BYTES: usize = 256;
 /// The limit on the other dimensions of an empty input, which the request size does not bound.
 const MAX_EMPTY_SIZE: usize = 1 << 20;
@@ -57,19 +57,6 @@ fn is_without_effect(name: &str, value: &Parameter) -> bool {
         "sequence_start" | "sequence_end" => value.as_bool() == Some(false),
         _ => false,
     }
-}
-
-/// The options of a [`Server`].
-pub(crate) struct ServerOptions {
-    /// The `[models]` configuration.
-    pub section: ModelsConfig,
-    /// The fallback runtimes for files that the exact runtime cannot run, in the order in which they are tried.
-    pub runtimes: Vec<Arc<dyn Runtime>>,
-    /// The exact runtime.
-    pub exact: Exact,
-    /// The planted bug to enable, if any.
-    pub mutant: Option<Mutant>,
-    pub switch_mutant: Option<SwitchMutant>,
 }
 
 /// The model server of one node.
@@ -191,19 +178,15 @@ pub(crate) fn resolve(model: &Model, version: &str) -> Result<u64, Problem> {
 
 impl Server {
     /// Creates a node's server. It serves no models until [`run`](Server::run) is called with the replica.
-    pub(crate) fn with_options(
+    ///
+    /// `runtimes` are tried in order for files that the exact runtime cannot run.
+    pub(crate) fn new(
         group: LateGroup,
         backend: Arc<Backend>,
-        options: ServerOptions,
+        section: ModelsConfig,
+        mut runtimes: Vec<Arc<dyn Runtime>>,
     ) -> Arc<Server> {
-        let ServerOptions {
-            section,
-            mut runtimes,
-            exact,
-            mutant,
-            switch_mutant,
-        } = options;
-        runtimes.insert(0, Arc::new(exact));
+        runtimes.insert(0, Arc::new(Exact));
         let host = backend.host.clone();
         let part_bytes = section.part_bytes;
         let store = Store {
@@ -213,13 +196,7 @@ impl Server {
         };
         let mut chance = host.rng("models");
         Arc::new(Server {
-            cache: Arc::new(ModelCache::new(
-                store,
-                Runtimes(runtimes),
-                &section,
-                mutant,
-                switch_mutant,
-            )),
+            cache: Arc::new(ModelCache::new(store, Runtimes(runtimes), &section)),
             journal: Journal::new(chance.next_u64()),
             chance: Mutex::new(chance),
             section,
@@ -277,7 +254,7 @@ impl Server {
     }
 
     async fn serve(&self, changed: &mut Changed) {
-        if planted!(self.cache.switch_mutant, SwitchMutant::NotAwaited) {
+        if planted!("switch-not-awaited") {
             return;
         }
         changed
@@ -379,24 +356,18 @@ impl Server {
             sample,
             notes,
         } = self.admit(name, upload, placement).await?;
-        if !encoder.categories().features.is_empty() {
-            let supported = store.backend.tables.require(CATEGORIES_SINCE).await;
-            supported.map_err(|error| store.backend.not_applied(error))?;
-        }
-        (version.number, version.added_by) = (number, caller.actor.clone());
+        version.number = number;
+        version.added_by = caller.actor.clone();
         let blobs = version
             .sample
             .clone()
             .zip(sample)
             .into_iter()
             .chain([(version.file.clone(), file)]);
-        let order = Order::Publish {
-            version,
-            place: placement,
-        };
+        let order = Order::Publish { version, placement };
         let mut caller = Some(caller);
         let mut published = None;
-        if planted!(self.cache.mutant, PublishedFirst) {
+        if planted!("published-first") {
             published = Some(store.order(caller.take(), name, &order).await?);
         }
         for (blob, bytes) in blobs {
@@ -423,9 +394,7 @@ impl Server {
     fn share(&self, served: &Served, role: usize, options: &RequestOptions) -> Option<u64> {
         let Share { version, percent } = [served.model.canary, served.model.shadow][role]?;
         let bucket = match &options.unit {
-            Some(unit) if !planted!(self.cache.mutant, CanaryByChance) => {
-                served.salts[role].bucket(unit, BUCKETS)
-            }
+            Some(unit) if !planted!("canary-by-chance") => served.salts[role].bucket(unit, BUCKETS),
             _ => self.draw(),
         };
         (is_within(bucket, percent) && !served.faults.contains_key(&version)).then_some(version)
@@ -452,7 +421,7 @@ impl Server {
     ) -> Result<Reply, Problem> {
         let began = self.host.now();
         let options = RequestOptions::of(&request, self.section.timeout)?;
-        let min_revision = if planted!(self.cache.mutant, RevisionIgnored) {
+        let min_revision = if planted!("revision-ignored") {
             0
         } else {
             options.min_revision
@@ -477,11 +446,7 @@ impl Server {
             .predict(&served, &runner, shadow, request, &options)
             .await;
         match &mut reply {
-            Ok(reply)
-                if is_routed
-                    && canary.is_none()
-                    && planted!(self.cache.mutant, NamedAfterwards) =>
-            {
+            Ok(reply) if is_routed && canary.is_none() && planted!("named-afterwards") => {
                 let live = self.cache.served(name).and_then(|served| served.model.live);
                 reply.model_version = live.unwrap_or(number).to_string();
             }

@@ -1,12 +1,12 @@
 //! A node's access to the model tables and blobs.
 
-use crate::{
-    Blob, Changed, Model, Models, Version,
-    apply::{Command, Order},
-    names::no_model,
-};
+use crate::names::no_model;
 use bytes::Bytes;
 use holdfast_api::{Backend, Consistency, LateGroup, Problem, ProblemKind};
+use holdfast_models_state::{
+    apply::{Command, Models, Order},
+    record::{Blob, Changed, Model, Version},
+};
 use holdfast_tables::{Caller, Reader, SqlError, params};
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ impl Store {
         order: &Order,
     ) -> Result<(Changed, bool), Problem> {
         // An order for a model that cannot exist yet must not bootstrap the group.
-        if !matches!(order, Order::Publish { .. }) && !self.group.founder.is_founded().await? {
+        if !matches!(order, Order::Publish { .. }) && !self.group.creator.is_founded().await? {
             return Err(no_model(name));
         }
         let identity = caller

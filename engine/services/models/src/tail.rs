@@ -13,7 +13,8 @@ const READ_BYTES: i64 = 1 << 20;
 /// The position and the identity of a page.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Position {
-    place: i64,
+    #[serde(rename = "place")]
+    position: i64,
     writer: i64,
     first: i64,
 }
@@ -33,11 +34,11 @@ fn pages_after(reader: Reader<'_>, name: &str, last: Position) -> Result<Vec<Pag
                 let position = row.get(0)?;
 let writer = row.get(1)?;
 let first = row.get(2)?;
-                Ok((Position { place: position, writer, first }, row.get(3)?))
+                Ok((Position { position, writer, first }, row.get(3)?))
             },
         )
     };
-    let mut pages: Vec<Page> = read(last.place)?;
+    let mut pages: Vec<Page> = read(last.position)?;
     if pages.first().is_some_and(|(first, _)| *first == last) {
         return Ok(pages.split_off(1));
     }
@@ -72,7 +73,6 @@ type Tail = (Vec<(String, Prediction)>, String);
 
 impl Server {
     /// Returns the next predictions after a cursor that an earlier call has returned.
-    #[doc(hidden)]
     pub fn predictions_after(
         &self,
         cursor: Option<String>,

@@ -3,9 +3,10 @@
 use crate::{Server, lock};
 use holdfast_api::{
     ProblemKind,
-    metrics::{Kind, Latencies, Page},
+    metrics::{Kind, Page},
 };
 use holdfast_host::UnixTime;
+use holdfast_replica::Latencies;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{sync::Mutex, time::Duration};
@@ -19,7 +20,8 @@ pub struct VersionStats {
     /// The version.
     pub version: u64,
     /// The number of successful requests.
-    pub answered: u64,
+    #[serde(rename = "answered")]
+    pub succeeded: u64,
     /// The number of requests rejected as invalid.
     pub invalid: u64,
     /// The number of requests rejected because the queue was full.
@@ -37,7 +39,8 @@ pub struct VersionStats {
     /// The number of requests currently queued.
     pub waiting: u64,
     /// The total latency of all successful requests, from arrival to response.
-    pub answer_nanos: u64,
+    #[serde(rename = "answer_nanos")]
+    pub success_nanos: u64,
     /// The total time that requests spent in the queue.
     pub queue_nanos: u64,
     /// The total duration of all runs.
@@ -59,9 +62,9 @@ impl Tally {
     pub fn record_response(&self, rows: usize, elapsed: Duration, now: UnixTime) {
         self.latencies.observe(elapsed);
         let mut counts = lock(&self.counts);
-        counts.answered += 1;
+        counts.succeeded += 1;
         counts.rows += rows as u64;
-        counts.answer_nanos += elapsed.as_nanos() as u64;
+        counts.success_nanos += elapsed.as_nanos() as u64;
         counts.last_millis = now.as_nanos() / 1_000_000;
     }
 
@@ -160,7 +163,7 @@ impl Server {
         );
         for ([model, version], stats, _) in labelled() {
             let results = [
-                ("answered", stats.answered),
+                ("answered", stats.succeeded),
                 ("invalid", stats.invalid),
                 ("overloaded", stats.overloaded),
                 ("late", stats.late),

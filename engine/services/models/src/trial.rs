@@ -4,11 +4,11 @@
 //! a failure on them counts only if the version being replaced accepts them, or if the inputs cannot be the cause.
 
 use crate::{
-    Server, Version,
-    apply::Order,
+    Server,
     runner::{Runner, rows_of, run},
 };
 use holdfast_api::{Problem, ProblemKind};
+use holdfast_models_state::{apply::Order, record::Version};
 use holdfast_tensor::{Data, DataType, Failed, Model, Spec, Tensor, bf16_from_f32, f16_from_f32};
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -136,7 +136,10 @@ impl Baseline {
 
 impl Server {
     /// Reads a model linearizably, if it exists.
-    pub(crate) async fn find_model(&self, name: &str) -> Result<Option<crate::Model>, Problem> {
+    pub(crate) async fn find_model(
+        &self,
+        name: &str,
+    ) -> Result<Option<holdfast_models_state::record::Model>, Problem> {
         match self.store().model(name).await {
             Err(problem) if problem.kind == ProblemKind::NotFound => Ok(None),
             found => found.map(Some),
@@ -174,10 +177,9 @@ impl Server {
     /// to reject.
     pub(crate) async fn check_order(&self, name: &str, order: &Order) -> Result<(), Problem> {
         let (version, alias) = match order {
-            Order::Place {
-                version,
-                place: placement,
-            } if placement.gives_traffic() => (Some(version), None),
+            Order::Route { version, placement } if placement.gives_traffic() => {
+                (Some(version), None)
+            }
             Order::Alias {
                 alias,
                 version: Some(version),

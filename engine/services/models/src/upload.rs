@@ -1,7 +1,7 @@
 //! An uploaded model file, and the options that it inherits from the live version.
 
-use crate::Version;
 use bytes::Bytes;
+use holdfast_models_state::record::Version;
 use holdfast_tensor::{Named, Spec, Tensor, categories::Categories};
 
 /// An uploaded file and its options.

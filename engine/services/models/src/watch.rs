@@ -1,7 +1,8 @@
 //! Queries on the prediction log: lookups, reruns, explanations, drift and shadow comparison.
 
+use crate::insight::{DriftReport, DriftVerdict, OutputAgreement, PredictionExplanation, Rows};
 use crate::{
-    Server, Version,
+    Server,
     admit::BATCH_TOLERANCE,
     cache::Served,
     entry::{Entry, Packed},
@@ -13,7 +14,7 @@ use crate::{
 use holdfast_api::{Problem, ProblemKind, rfc3339};
 use holdfast_host::{UnixTime, contained};
 use holdfast_inference::rest::tensor_json;
-use holdfast_insight::{DriftReport, DriftVerdict, OutputAgreement, PredictionExplanation, Rows};
+use holdfast_models_state::record::Version;
 use holdfast_tensor::{Signature, Spec, Tensor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -147,7 +148,7 @@ fn compared(
             seconds.push(other.clone());
         }
     }
-    holdfast_insight::agreement(&both, &firsts, &seconds)
+    crate::insight::agreement(&both, &firsts, &seconds)
 }
 
 /// Returns the inputs of the rows whose outputs are all finite, or all inputs if there are no such rows.
@@ -438,7 +439,7 @@ impl Server {
         let explained = self.host.blocking(move |_| {
             let row = Vec::from_iter(inputs.iter().map(|input| input.slice(row - 1..row)));
             contained(|| {
-                holdfast_insight::explain(
+                crate::insight::explain(
                     &IndependentRows(&runner),
                     &runner.version.columns,
                     &row,
@@ -476,7 +477,7 @@ impl Server {
             .ok_or_else(|| not_now(format!("the log has no predictions of version {number}")))?;
         let report = self.host.blocking(move |_| {
             contained(|| {
-                holdfast_insight::drift(&version.signature, &version.columns, &sample, &observed)
+                crate::insight::drift(&version.signature, &version.columns, &sample, &observed)
             })?
         });
         Ok(Drift {
@@ -531,7 +532,7 @@ impl Server {
             let before = std::mem::take(&mut seen);
             for (stats, tally) in self.cache.stats() {
                 let key = (stats.name, stats.version);
-                if before.get(&key).copied().unwrap_or(0) != stats.answered
+                if before.get(&key).copied().unwrap_or(0) != stats.succeeded
                     && let Ok(Drift { report, .. }) = self.drift_of(&key.0, key.1, ROWS).await
                 {
                     let drifted = report
@@ -542,7 +543,7 @@ impl Server {
                     lock(&tally.counts).drifted = (report.verdict != DriftVerdict::TooFewRows)
                         .then(|| drifted.count() as u64);
                 }
-                seen.insert(key, stats.answered);
+                seen.insert(key, stats.succeeded);
             }
         }
     }

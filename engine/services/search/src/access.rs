@@ -101,7 +101,6 @@ impl IndexAccess<'_> {
                 .check_names(WRITES, indexes)
                 .and(self.check_names(WRITES, alias)),
             AliasAction::RemoveIndex(name) => self.check_names(WRITES, name),
-            _ => self.check_names(WRITES, "*"),
         })
     }
 

@@ -1,6 +1,5 @@
 //! The `[search]` and `[elasticsearch]` sections of the configuration.
 
-use holdfast_api::units;
 use serde::Deserialize;
 use std::net::SocketAddr;
 
@@ -11,13 +10,13 @@ pub struct SearchSection {
     /// Whether search is enabled. Must be the same on all members.
     pub enabled: bool,
     /// The memory for caching blocks of index files.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub cache_bytes: u64,
     /// The memory for buffering new documents before they are indexed together.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub buffer_bytes: u64,
     /// The maximum body size of a bulk request.
-    #[serde(deserialize_with = "units::bytes")]
+    #[serde(deserialize_with = "holdfast_units::bytes")]
     pub bulk_bytes: u64,
 }
 
@@ -35,7 +34,6 @@ impl Default for SearchSection {
 /// `[elasticsearch]`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ElasticsearchSection {
     /// The listen address for clients that cannot use the path prefix `/elasticsearch` on the main port.
     pub listen: Option<SocketAddr>,

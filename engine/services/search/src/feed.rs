@@ -93,7 +93,7 @@ impl SearchHandle {
             let Some(existing) = access.describe(index, Absent::Skipped).await?.pop() else {
                 match access.create(index, definition.clone()).await {
                     Err(SearchError::Index(error)) if error.kind == ErrorKind::Exists => {
-                        access.describe(index, Absent::Refused).await?;
+                        access.describe(index, Absent::Rejected).await?;
                     }
                     created => created?,
                 }

@@ -7,7 +7,6 @@ use crate::{
     error::SearchError,
     machine::{encode, encode_extended, in_store},
     scopes::WRITES,
-    versions::{Level, VersionCheck, Versions},
 };
 use bytes::Bytes;
 use holdfast_api::{
@@ -16,11 +15,10 @@ use holdfast_api::{
 };
 use holdfast_fulltext::{
     Absent, Action, Command, ConditionalWrite, Done, Error, ErrorKind, ExtendedCommand, IndexInfo,
-    Mutant, Store, View, Write, WriteOptions, Written, reading, with_cancellation,
+    Store, View, Write, Written, reading, with_cancellation,
 };
 use holdfast_host::Disk;
 use holdfast_planted::planted;
-use serde_json::Value;
 use std::{
     collections::BTreeSet,
     sync::{
@@ -61,13 +59,15 @@ pub struct SearchHandle {
     pub(crate) limits: SearchLimits,
     searches: Arc<Semaphore>,
     large_commands: Arc<Semaphore>,
-    pub(crate) versions: Versions,
+    /// Set once the store is known to be [upgraded](IndexAccess::upgrade).
+    pub(crate) is_upgraded: Arc<AtomicBool>,
+    /// Set once the store is upgraded and all its indexes have the current analysis, which is then final.
+    pub(crate) is_analysis_current: Arc<AtomicBool>,
     /// The backend for work that outlasts its request.
     pub(crate) backend: Option<Arc<Backend>>,
     /// Whether this node's replica runs with a corrupt file that no other member can supply.
     pub(crate) has_corrupt_file: Arc<AtomicBool>,
     pub(crate) embedder: Arc<OnceLock<Box<dyn Embedder>>>,
-    mutant: Option<Mutant>,
 }
 
 impl SearchHandle {
@@ -76,32 +76,26 @@ impl SearchHandle {
         group: DiskGroup,
         creator: Arc<dyn GroupCreator>,
         limits: SearchLimits,
-        mutant: Option<Mutant>,
     ) -> SearchHandle {
         SearchHandle {
-            group: LateGroup {
-                group,
-                founder: creator,
-            },
+            group: LateGroup { group, creator },
             limits,
             searches: Arc::new(Semaphore::new(SEARCHES)),
             large_commands: Arc::new(Semaphore::new(LARGE_COMMANDS)),
-            versions: Versions::default(),
+            is_upgraded: Arc::default(),
+            is_analysis_current: Arc::default(),
             backend: None,
             has_corrupt_file: Arc::default(),
             embedder: Arc::default(),
-            mutant,
         }
     }
 
     /// Connects the handle to its node.
     pub(crate) fn of_node(
-        mut self,
+        self,
         backend: Arc<Backend>,
-        check: VersionCheck,
         has_corrupt_file: Arc<AtomicBool>,
     ) -> SearchHandle {
-        self.versions.check = Some(check);
         SearchHandle {
             backend: Some(backend),
             has_corrupt_file,
@@ -161,7 +155,7 @@ impl<'a> IndexAccess<'a> {
         self,
         operation: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<T, Error> + Clone + Send + 'static,
     ) -> Result<Option<T>, SearchError> {
-        let consistency = if planted!(self.handle.mutant, StaleRead) {
+        let consistency = if planted!("stale-search") {
             Consistency::Stale
         } else {
             self.consistency
@@ -251,7 +245,7 @@ impl<'a> IndexAccess<'a> {
             .await
     }
 
-    /// Proposes an extended command. The cluster must have the [level](Self::level) for it.
+    /// Proposes an extended command. The store must be [upgraded](Self::upgrade).
     pub async fn propose_extended(self, command: ExtendedCommand) -> Result<Done, SearchError> {
         self.admit_extended(&command).await?;
         self.propose_audited(audit::of_extended(&command), encode_extended(&command))
@@ -301,16 +295,15 @@ impl<'a> IndexAccess<'a> {
             .await
     }
 
-    /// Like [`write`](Self::write), with conditions and [`WriteOptions`].
+    /// Like [`write`](Self::write), with conditions and [options](holdfast_fulltext::WriteOptions).
     pub async fn write_with(
         self,
         writes: Vec<ConditionalWrite>,
     ) -> Vec<Result<Written, SearchError>> {
         let count = writes.len();
-        let level = match self.prepare_writes(&writes).await {
-            Ok(level) => level,
-            Err(rejection) => return vec![Err(rejection); count],
-        };
+        if let Err(rejection) = self.prepare_writes(&writes).await {
+            return vec![Err(rejection); count];
+        }
 
         let max_bytes = self.handle.limits.command_bytes;
         let mut results = Vec::with_capacity(count);
@@ -329,31 +322,10 @@ impl<'a> IndexAccess<'a> {
                 batch.push(next);
             }
 
-            let proposed = match level {
-                Level::Upgraded | Level::Version29 => {
-                    self.propose_extended(ExtendedCommand::ConditionalWrite(batch))
-                        .await
-                }
-                Level::Extended => {
-                    self.propose_extended(ExtendedCommand::Write(
-                        batch
-                            .into_iter()
-                            .map(|conditional| (conditional.write, conditional.options))
-                            .collect(),
-                    ))
-                    .await
-                }
-                Level::Original => {
-                    self.propose(Command::Write(
-                        batch
-                            .into_iter()
-                            .map(|conditional| conditional.write)
-                            .collect(),
-                    ))
-                    .await
-                }
-            };
-            match proposed {
+            match self
+                .propose_extended(ExtendedCommand::ConditionalWrite(batch))
+                .await
+            {
                 Ok(done) => results.extend(done.written.into_iter().map(|written| Ok(written?))),
                 Err(rejection) => {
                     results.resize(count, Err(rejection));
@@ -364,10 +336,10 @@ impl<'a> IndexAccess<'a> {
         results
     }
 
-    /// Checks that writes can be proposed. Returns the level of the command for them.
-    async fn prepare_writes(self, writes: &[ConditionalWrite]) -> Result<Level, SearchError> {
+    /// Checks that writes can be proposed.
+    async fn prepare_writes(self, writes: &[ConditionalWrite]) -> Result<(), SearchError> {
         if writes.is_empty() {
-            return Ok(Level::Original);
+            return Ok(());
         }
         self.parameters.map_or(Ok(()), Parameters::finish)?;
         if self.handle.has_corrupt_file.load(Ordering::Relaxed) {
@@ -383,61 +355,7 @@ impl<'a> IndexAccess<'a> {
             })
             .await?;
         }
-        // This also upgrades the store, so that an index that a write creates gets the current analysis.
-        if self.level().await? < Level::Version29 {
-            let missing = self.missing_indexes(writes).await?;
-            if !missing.is_empty() {
-                let indexes = missing.into_iter().map(|name| (name, Value::Null));
-                self.require_current_analysis(indexes.collect()).await?;
-            }
-        }
-        if writes
-            .iter()
-            .any(|conditional| conditional.external_version.is_some() || conditional.requires_alias)
-        {
-            return self
-                .require(Level::Upgraded)
-                .await
-                .map(|()| Level::Upgraded);
-        }
-
-        let has_options = writes
-            .iter()
-            .any(|conditional| conditional.options != WriteOptions::default());
-        if !has_options {
-            return Ok(Level::Original);
-        }
-        // Without a version check, only the original commands are proposed.
-        if self.handle.versions.check.is_some() {
-            self.require(Level::Extended).await?;
-        }
-        Ok(self.level().await?.min(Level::Extended))
-    }
-
-    /// Returns the indexes that writes would create.
-    async fn missing_indexes(
-        self,
-        writes: &[ConditionalWrite],
-    ) -> Result<BTreeSet<String>, SearchError> {
-        let names: BTreeSet<String> = writes
-            .iter()
-            .filter(|conditional| conditional.write.action != Action::Delete)
-            .map(|conditional| conditional.write.index.clone())
-            .collect();
-        if names.is_empty() {
-            return Ok(names);
-        }
-
-        let mut missing = names.clone();
-        let missing = self.with_store(move |store, _| {
-            let is_missing = |name: &String| {
-                let found = store.describe(name, Absent::Skipped);
-                found.is_ok_and(|indexes| indexes.is_empty())
-            };
-            missing.retain(is_missing);
-            Ok(missing)
-        });
-        Ok(missing.await?.unwrap_or(names))
+        self.upgrade().await
     }
 }
 

@@ -2,16 +2,17 @@
 
 use crate::{
     Indexes, IndexesOptions, SearchHandle, SearchLimits, SearchSection, api::SERVICE,
-    fulltext::StoreOptions, run_maintenance,
+    run_maintenance,
 };
 use holdfast_api::launch::{GroupSpec, Launcher, Manifest, StartContext, StateKind, Step};
+use holdfast_fulltext::StoreOptions;
 use holdfast_host::Disk;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
 
-#[doc(hidden)]
+/// The routes, Raft group and tasks of search.
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     request_tasks: &[crate::elastic::TASK],
@@ -54,7 +55,6 @@ fn start(section: &SearchSection, context: &mut StartContext) {
         cache_bytes: section.cache_bytes as usize,
         buffer_bytes,
         small_bytes: defaults.small_bytes.min(buffer_bytes),
-        mutant: setup.planted.get(),
         ..defaults
     };
     let has_corrupt_file = Arc::new(AtomicBool::new(false));
@@ -62,13 +62,7 @@ fn start(section: &SearchSection, context: &mut StartContext) {
     let open = move |disk: &mut dyn Disk, repairs: bool| {
         flag.store(!repairs, Ordering::Relaxed);
         let store = store.clone();
-        Indexes::open(
-            disk,
-            IndexesOptions {
-                store,
-                mends: repairs,
-            },
-        )
+        Indexes::open(disk, IndexesOptions { store, repairs })
     };
     let (group, mut local) = context.add_group(&GROUP, open, Indexes::due);
 
@@ -76,13 +70,8 @@ fn start(section: &SearchSection, context: &mut StartContext) {
         command_bytes: setup.node.command_bytes,
         bulk_bytes: section.bulk_bytes as usize,
     };
-    let cluster = context.cluster.clone();
-    let handle = SearchHandle::new(group.group, group.founder, limits, setup.planted.get())
-        .of_node(
-            context.backend(),
-            Arc::new(move |version| cluster.supports(version)),
-            has_corrupt_file,
-        );
+    let handle = SearchHandle::new(group.group, group.creator, limits)
+        .of_node(context.backend(), has_corrupt_file);
 
     let host = setup.host.clone();
     context.services.push(Arc::new(handle.clone()));

@@ -1,12 +1,8 @@
 //! The alarms and metrics of the indexes.
 
-use crate::{
-    SearchHandle,
-    fulltext::{Absent, Field, Kind},
-    machine::in_store,
-    versions::Level,
-};
+use crate::{SearchHandle, machine::in_store};
 use holdfast_api::lifecycle::{HealthCheck, Lifecycle};
+use holdfast_fulltext::{Absent, Field, Kind};
 use holdfast_host::BoxFuture;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -14,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 const MAX_NAMES: usize = 10;
 
 impl SearchHandle {
-    /// Returns the indexes that have the analysis of an earlier release, once a new index would get the current one.
+    /// Returns the indexes that have the analysis of an earlier data version.
     async fn outdated_indexes(&self) -> Option<Vec<String>> {
         let read = self.group.peek(|access| {
             in_store(access, |store, _| {
@@ -28,9 +24,8 @@ impl SearchHandle {
             })
         });
         let (names, is_final) = read.await?.ok()?;
-        self.versions.is_analysis_current.store(is_final, Relaxed);
-        let can_repair = !names.is_empty() && self.versions.supports(Level::Upgraded).await;
-        can_repair.then_some(names)
+        self.is_analysis_current.store(is_final, Relaxed);
+        (!names.is_empty()).then_some(names)
     }
 }
 
@@ -54,7 +49,7 @@ impl Lifecycle for SearchHandle {
 
     fn check<'a>(&'a self, check: &'a mut HealthCheck<'_>) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if !self.versions.is_analysis_current.load(Relaxed) {
+            if !self.is_analysis_current.load(Relaxed) {
                 let outdated = check.read_disk(Box::pin(self.outdated_indexes())).await;
                 check.raise(outdated.flatten().map(outdated_alarm));
             }

@@ -5,7 +5,7 @@ use holdfast_api::{
     Dispatcher, Handler, Parts, ReplyBody, Server,
     launch::{Launcher, NodeSettings, Setup, StartContext, Step},
     lifecycle::Lifecycle,
-    table::Service,
+    table::Routes,
 };
 use holdfast_host::{BoxFuture, Listener};
 use http::{Request, Response};
@@ -14,10 +14,10 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 const KEY: &str = "elasticsearch.listen";
 
-static SERVICE: Service = Service {
+static SERVICE: Routes = Routes {
     name: "search",
     foreign: elastic::PATHS,
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 struct Bound(Listener);

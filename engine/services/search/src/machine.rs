@@ -18,7 +18,7 @@ pub struct IndexesOptions {
     pub store: StoreOptions,
     /// Whether a corrupt file stops the state machine, so that the next start fetches the file from other members.
     /// Otherwise only its index becomes unavailable.
-    pub mends: bool,
+    pub repairs: bool,
 }
 
 /// All indexes of a node. The log retains the commands after the last
@@ -91,8 +91,8 @@ impl Indexes {
     pub fn open(disk: &mut dyn Disk, options: IndexesOptions) -> Result<Indexes, SegmentsError> {
         let directory = options.store.directory.clone();
         let identity = options.store.identity;
-        let noted = marked_corrupt(disk, &directory)?.filter(|_| options.mends);
-        let open = if options.mends {
+        let noted = marked_corrupt(disk, &directory)?.filter(|_| options.repairs);
+        let open = if options.repairs {
             Store::open
         } else {
             Store::open_with_quarantine
@@ -107,17 +107,17 @@ impl Indexes {
                 .any(|used| used.file_name() == *file)
         }) {
             store.close(disk);
-            return Err(SegmentsError::Damaged {
+            return Err(SegmentsError::Corrupt {
                 file,
-                why: "detected earlier",
+                reason: "detected earlier",
             });
         }
         let files = SegmentFiles {
             owner: "search",
             directory,
             identity,
-            mends: options.mends,
-            damage: Arc::default(),
+            repairs: options.repairs,
+            repairable_corruption: Arc::default(),
         };
         Ok(Indexes {
             due: watch::Sender::new(Due::of(&store)),
@@ -145,7 +145,7 @@ impl Indexes {
             let cause = self.store.cause(error);
             self.files.fail(disk, &cause);
             // Tantivy may already have copied the cause into its message, which is all that remains of its error.
-            if matches!(cause, SegmentsError::Damaged { .. })
+            if matches!(cause, SegmentsError::Corrupt { .. })
                 && !error.message.contains(&cause.to_string())
             {
                 error.message = format!("{}: {cause}", error.message);

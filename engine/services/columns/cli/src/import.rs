@@ -6,14 +6,17 @@ use holdfast_api::{
     client::{Client, ClientError, Content, FileContent},
     percent_encode,
 };
-use holdfast_cli::os::files::{read_input, regular_file};
-use holdfast_cli::progress::with_spinner;
-use holdfast_cli::{os::s3::Download, upload::about};
-use holdfast_columns::{
-    api::{IMPORT_PATH, ImportReply, Show, TableRequest, is_row_error},
-    sql::{Type, parse_type},
+use holdfast_cli::{
+    os::{
+        files::{read_input, regular_file},
+        s3::Download,
+    },
+    progress::with_spinner,
+    upload::about,
 };
+use holdfast_columns::api::{IMPORT_PATH, ImportReply, Show, TableRequest, is_row_error};
 use holdfast_host::Host;
+use holdfast_sql::{Type, parse_type};
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
@@ -228,7 +231,7 @@ impl Import {
             let response =
                 with_spinner(format!("importing {}", file.display()), client.send(&call)).await;
             let response = response.map_err(|error| match error {
-                ClientError::Refused(problem)
+                ClientError::Rejected(problem)
                     if problem.kind == holdfast_api::ProblemKind::BadRequest =>
                 {
                     let advice = if is_row_error(&problem) && self.on_error.is_none() {

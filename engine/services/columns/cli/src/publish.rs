@@ -2,14 +2,15 @@
 
 use super::{Connection, Failure, TIMEOUT, decoded, query, rows, stream};
 use clap::Args;
-use holdfast_api::{ProblemKind, client::Client, units::format_bytes};
+use holdfast_api::client::Client;
 use holdfast_cli::{os::s3::open_store, print_json, progress::with_spinner, upload::about};
 use holdfast_columns::{
     api::{Show, TableRequest},
     publish::{Publisher, Snapshot, TableSource},
-    sql::{self, ErrorKind},
 };
 use holdfast_host::{BoxFuture, Host};
+use holdfast_sql::ErrorKind;
+use holdfast_units::format_bytes;
 use serde_json::{Value, json};
 use std::{
     io::{self, Write},
@@ -26,7 +27,8 @@ pub struct Publish {
     /// Table to publish
     table: String,
     /// Target directory or s3://BUCKET/PREFIX: empty, or one that this table was previously published to
-    folder: PathBuf,
+    #[arg(value_name = "FOLDER")]
+    directory: PathBuf,
 }
 
 /// A buffer that fails once it exceeds its limit.
@@ -59,7 +61,7 @@ impl TableSource for Remote<'_> {
         &'a mut self,
         sql: &'a str,
         max_bytes: usize,
-    ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
+    ) -> BoxFuture<'a, holdfast_sql::Result<Option<Vec<u8>>>> {
         Box::pin(async move {
             let bytes = Vec::new();
             let mut output = Limited { bytes, max_bytes };
@@ -85,26 +87,21 @@ impl Publish {
             "SELECT _data_id, _column_ids FROM holdfast.versions WHERE _table_id = {} AND version = {version}",
             table.id
         );
-        let ids = match client.send(&query(&sql, "json")).await {
-            // An earlier version of the server has no such columns.
-            Err(error) if error.problem_kind() == Some(ProblemKind::BadRequest) => Value::Null,
-            reply => {
-                let row = decoded::<Value>(&reply?.body)?["rows"].get(0).cloned();
-                let message = format!("{} is not a table, or has just been replaced", self.table);
-                row.ok_or(Failure::Incomplete(message))?
-            }
-        };
+        let reply = client.send(&query(&sql, "json")).await?;
+        let row = decoded::<Value>(&reply.body)?["rows"].get(0).cloned();
+        let message = format!("{} is not a table, or has just been replaced", self.table);
+        let ids = row.ok_or(Failure::Incomplete(message))?;
         let [data_id, column_ids] = [0, 1].map(|at| ids[at].as_str().unwrap_or(""));
         Ok((Snapshot::new(table, data_id, column_ids), version))
     }
 
     pub async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {
-        let store = open_store(host, &self.folder).await;
-        let store = store.map_err(|error| about(&self.folder, error))?;
+        let store = open_store(host, &self.directory).await;
+        let store = store.map_err(|error| about(&self.directory, error))?;
         let client = connection.client_for(host, Some(TIMEOUT)).await?;
         let mut publisher = Publisher::new(host, store);
         let prepared = publisher.prepare().await;
-        prepared.map_err(|error| about(&self.folder, error))?;
+        prepared.map_err(|error| about(&self.directory, error))?;
         let (snapshot, version) = self.snapshot(&client).await?;
 
         let mut source = Remote {
@@ -113,8 +110,11 @@ impl Publish {
         };
         let published = publisher.publish_table(&mut source, &snapshot);
         let published = with_spinner(format!("publishing {}", self.table), published).await;
-        let published = published
-            .map_err(|error| source.failure.unwrap_or_else(|| about(&self.folder, error)))?;
+        let published = published.map_err(|error| {
+            source
+                .failure
+                .unwrap_or_else(|| about(&self.directory, error))
+        })?;
 
         if connection.json {
             return Ok(print_json(&json!({
@@ -126,7 +126,7 @@ impl Publish {
             Some(delta_version) => format!(
                 "published version {version} of {} as Delta version {delta_version} in {}: {} written ({})",
                 self.table,
-                self.folder.display(),
+                self.directory.display(),
                 rows(published.rows),
                 format_bytes(published.bytes)
             ),

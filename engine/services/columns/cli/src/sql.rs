@@ -3,11 +3,9 @@
 use super::{Connection, Failure, TIMEOUT, change, decoded, finish, query, rows, stream};
 use clap::Args;
 use holdfast_cli::os::files::{create_output, read_input};
-use holdfast_columns::{
-    api::{ChangeReply, SQL_PATH},
-    sql::{Dialect, parse_in},
-};
+use holdfast_columns::api::{ChangeReply, SQL_PATH};
 use holdfast_host::Host;
+use holdfast_sql::{Dialect, parse_in};
 use std::{
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
@@ -63,7 +61,8 @@ impl Sql {
         let path = self.file.as_deref().unwrap_or(Path::new("-"));
         let bytes = read_input(path, MAX_BYTES)
             .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))?;
-        Ok(holdfast_text::decode(&bytes).into_owned())
+        holdfast_text::decode_owned(bytes, holdfast_text::Charset::Detect)
+            .map_err(|error| Failure::Invalid(format!("{}: {error}", path.display())))
     }
 
     async fn run(self, host: &Host, connection: &Connection) -> Result<(), Failure> {

@@ -1,7 +1,7 @@
 //! The catalog of tables, and how transactions are applied to it.
 
 use crate::{
-    Done, File, Inserted, Key, Mutant, Seen, Step, Table, Transaction, Version,
+    Done, File, Inserted, Key, Seen, Step, Table, Transaction, Version,
     table::{Data, Part},
 };
 use holdfast_planted::planted;
@@ -25,7 +25,7 @@ pub struct Catalog {
 }
 
 /// Looks up the files that a transaction references.
-pub(crate) type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
+pub type FindFile<'a> = &'a dyn Fn(FileName) -> Option<Arc<File>>;
 
 pub(crate) fn conflict(name: &Name, description: &str) -> Error {
     ErrorKind::Conflict.because(format!(
@@ -129,12 +129,11 @@ impl Catalog {
     }
 
     /// Applies a transaction atomically. On failure, no table changes.
-    pub(crate) fn commit(
+    pub fn commit(
         &mut self,
         transaction: &Transaction,
         now: i64,
         files: FindFile<'_>,
-        mutant: Option<Mutant>,
     ) -> Result<Done> {
         if let Some(done) = transaction
             .key
@@ -173,7 +172,6 @@ impl Catalog {
             catalog: self.clone(),
             now,
             files,
-            mutant,
             bases,
             begun: BTreeSet::new(),
         };
@@ -181,7 +179,7 @@ impl Catalog {
             .steps
             .iter()
             .try_fold(0, |_, step| change.step(step));
-        if version.is_ok() || planted!(mutant, HalfCommitted) {
+        if version.is_ok() || planted!("half-committed") {
             *self = change.catalog;
         }
         let done = Done {
@@ -220,7 +218,6 @@ struct Change<'a> {
     catalog: Catalog,
     now: i64,
     files: FindFile<'a>,
-    mutant: Option<Mutant>,
     bases: Vec<Base>,
     /// The ids of the tables for which this transaction has already created a version.
     begun: BTreeSet<u64>,
@@ -295,13 +292,10 @@ impl Change<'_> {
                 table.schemas.retain(|(since, _)| *since < version);
                 table.schemas.push((version, Arc::new(schema.clone())));
             }
-            Step::Insert(_, Inserted::Rows(rows)) => table.buffer(
-                Batch::of(
-                    table.schema().columns.iter().map(|column| column.field.ty),
-                    rows,
-                ),
-                self.mutant,
-            ),
+            Step::Insert(_, Inserted::Rows(rows)) => table.buffer(Batch::of(
+                table.schema().columns.iter().map(|column| column.field.ty),
+                rows,
+            )),
             Step::Insert(_, Inserted::File(name)) => {
                 let file = (self.files)(*name).ok_or_else(|| ErrorKind::Conflict.because("the uploaded rows expired before the transaction committed; retry the transaction"))?;
                 let ids = table.take_ids(file.rows);
@@ -314,7 +308,7 @@ impl Change<'_> {
                 let mut ids = ids.clone();
                 if let Some(base) = self.bases.iter().find(|base| base.id == table.id) {
                     // The transaction numbered its own rows assuming no concurrent inserts, so shift those ids.
-                    if !planted!(self.mutant, OwnRowsNotRenumbered) {
+                    if !planted!("own-rows-not-renumbered") {
                         ids = ids.raised(base.next_row, base.added);
                     }
                     let mut since = table
@@ -325,7 +319,7 @@ impl Change<'_> {
                         .filter(|(version, _)| *version <= base.newest);
                     if base.version < base.oldest
                         || since.any(|(_, other)| other.intersects(&ids))
-                            && !planted!(self.mutant, ConflictIgnored)
+                            && !planted!("row-deleted-twice")
                     {
                         return Err(conflict(name, "changed the same rows of"));
                     }

@@ -12,18 +12,13 @@ use serde::{
 };
 use std::{collections::BTreeMap, fmt};
 
-/// The first data version that can read non-empty [`Details`].
-pub const DETAILS_SINCE: u32 = 21;
 /// The flag in the encoded last column id that announces details. Earlier versions fail to decode it.
 const HAS_DETAILS: u64 = 1 << 32;
 /// The flags that announce details followed by a partition key.
 const HAS_PARTITION_KEY: u64 = HAS_DETAILS | 1 << 33;
-/// The first data version that can read a partition key, an enum, and `numeric` without a precision.
-const EXTENDED_DETAILS_SINCE: u32 = 29;
 
 /// The definition of a relation, beyond its columns and its sort order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Details {
     /// The query, if the relation is a view.
     pub view: Option<ViewDefinition>,
@@ -50,7 +45,6 @@ pub struct Details {
 
 /// The properties of a column that [`Column`] lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ColumnDetails {
     /// The refinement of its type.
     pub subtype: Subtype,
@@ -62,7 +56,6 @@ pub struct ColumnDetails {
 
 /// A set of columns in which no two rows have the same non-null values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct UniqueKey {
     /// The name of the constraint or index.
     pub name: String,
@@ -74,7 +67,6 @@ pub struct UniqueKey {
 
 /// The query of a view, and the relations that it reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ViewDefinition {
     /// The text of the query.
     pub sql: String,
@@ -90,7 +82,6 @@ pub struct ViewDefinition {
 
 /// A relation as it was when a view on it was created, so that renamed and added columns do not change the view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Source {
     /// The name in the query.
     pub written: Name,
@@ -102,7 +93,6 @@ pub struct Source {
 
 /// The state of a sequence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Sequence {
     /// The first value.
     pub start: i64,
@@ -190,18 +180,9 @@ impl ViewDefinition {
 }
 
 impl Details {
-    /// Returns whether all data versions can read the definition.
+    /// Returns whether the definition has only columns and a sort order.
     pub fn is_empty(&self) -> bool {
         *self == Details::default()
-    }
-
-    /// Returns the data version that the definition needs, if that is later than [`DETAILS_SINCE`].
-    #[doc(hidden)]
-    pub fn later_version(&self) -> Option<u32> {
-        let mut columns = self.columns.values();
-        let has_new_subtype =
-            columns.any(|column| matches!(column.subtype, Subtype::Enum { .. } | Subtype::Numeric));
-        (has_new_subtype || self.partition_by.is_some()).then_some(EXTENDED_DETAILS_SINCE)
     }
 
     /// Returns whether rows become obsolete without being deleted.
@@ -263,7 +244,8 @@ impl Schema {
         let column = |column: &Column| {
             let mut rules = ColumnRules::from(column.field.clone());
             let details = self.details.column(column.id);
-            (rules.subtype, rules.default) = (details.subtype, column.default.clone());
+            rules.subtype = details.subtype;
+            rules.default = column.default.clone();
             rules.is_generated = matches!(details.identity, Some((Identity::Always, _)));
             rules
         };
@@ -284,7 +266,8 @@ impl Schema {
         let column = &mut self.columns[at];
         let new = self.last_id;
         let old = std::mem::replace(&mut column.id, new);
-        (column.field.ty, column.missing) = (ty.ty, holdfast_sql::Value::Null);
+        column.field.ty = ty.ty;
+        column.missing = holdfast_sql::Value::Null;
 
         let details = &mut self.details;
         let column_details = details.columns.remove(&old).unwrap_or_default();
@@ -370,68 +353,5 @@ impl<'de> de::Visitor<'de> for SchemaVisitor {
             last_id: last_id as u32,
             details,
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use holdfast_sql::{Field, Value};
-
-    type Released = (Vec<Column>, Vec<u32>, i64, u32);
-
-    #[test]
-    fn earlier_versions_read_a_definition_unless_it_has_details() {
-        let mut schema = Schema::default();
-        schema
-            .add(Field::new("a", Type::Text), None, Value::Null, None)
-            .unwrap();
-        let released: Released = (schema.columns.clone(), Vec::new(), schema.history, 1);
-        let bytes = postcard::to_vec(&released).unwrap();
-        assert_eq!(postcard::to_vec(&schema).unwrap(), bytes);
-        assert_eq!(postcard::from_bytes::<Schema>(&bytes).unwrap(), schema);
-
-        schema
-            .details
-            .change_column(1, |column| column.subtype = Subtype::Varchar(3));
-        let bytes = postcard::to_vec(&(&schema, 7)).unwrap();
-        assert_eq!(
-            postcard::from_bytes::<(Schema, i32)>(&bytes).unwrap(),
-            (schema, 7)
-        );
-        assert!(postcard::from_bytes::<Released>(&bytes).is_err());
-    }
-
-    #[test]
-    fn enums_and_numeric_without_a_precision_need_data_version_29() {
-        let enumeration = Subtype::Enum {
-            is_alphabetical: true,
-        };
-        for (subtype, version) in [
-            (enumeration, Some(29)),
-            (Subtype::Numeric, Some(29)),
-            (Subtype::Jsonb, None),
-        ] {
-            let mut details = Details::default();
-            details.columns.entry(1).or_default().subtype = subtype;
-            assert_eq!(details.later_version(), version, "{subtype:?}");
-        }
-    }
-
-    #[test]
-    fn a_partition_key_is_encoded_after_the_other_details() {
-        let mut schema = Schema::default();
-        schema.details.replacing = Some(None);
-        assert_eq!(schema.details.later_version(), None);
-        let details = postcard::to_vec(&schema.details).unwrap();
-
-        schema.details.partition_by = Some("day".into());
-        assert_eq!(schema.details.later_version(), Some(29));
-        assert_eq!(postcard::to_vec(&schema.details).unwrap(), details);
-        let bytes = postcard::to_vec(&(&schema, 7)).unwrap();
-        assert_eq!(
-            postcard::from_bytes::<(Schema, i32)>(&bytes).unwrap(),
-            (schema, 7)
-        );
     }
 }

@@ -110,7 +110,7 @@ impl Draft {
             steps: vec![step],
             ..Transaction::default()
         };
-        self.catalog.commit(&single, 0, &|_| file.clone(), None)?;
+        self.catalog.commit(&single, 0, &|_| file.clone())?;
         self.transaction.seen.extend(seen);
         match (self.transaction.steps.last_mut(), single.steps.remove(0)) {
             (

@@ -67,7 +67,7 @@ impl Exchange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nested {
     /// Reject the file.
-    Refuse,
+    Reject,
     /// Read them as JSON.
     AsJson,
 }
@@ -127,7 +127,7 @@ pub fn import<'a>(
         Exchange::Parquet => import_parquet(file, budget, Nested::AsJson),
         Exchange::ArrowFile => {
             let metadata = read::read_file_metadata(&mut file).map_err(unreadable)?;
-            let fields = fields_of(&metadata.schema, Nested::Refuse)?;
+            let fields = fields_of(&metadata.schema, Nested::Reject)?;
             Ok((
                 fields.clone(),
                 Box::new(
@@ -138,7 +138,7 @@ pub fn import<'a>(
         }
         Exchange::ArrowStream => {
             let metadata = read::read_stream_metadata(&mut file).map_err(unreadable)?;
-            let fields = fields_of(&metadata.schema, Nested::Refuse)?;
+            let fields = fields_of(&metadata.schema, Nested::Reject)?;
             Ok((
                 fields.clone(),
                 Box::new(
@@ -227,14 +227,12 @@ fn as_stored(written: &datatypes::Field, field: &Field) -> datatypes::Field {
     let mut written = written.clone();
     // The pages decode to plain values, even if the writer held a dictionary array in memory.
     if let datatypes::ArrowDataType::Dictionary(..) = written.dtype {
-        (written.dtype, written.metadata) = (
-            if field.ty.is_string() {
-                datatypes::ArrowDataType::Utf8View
-            } else {
-                arrow_type(field.ty)
-            },
-            None,
-        );
+        written.dtype = if field.ty.is_string() {
+            datatypes::ArrowDataType::Utf8View
+        } else {
+            arrow_type(field.ty)
+        };
+        written.metadata = None;
     }
     // Parquet has no time type with a unit of seconds.
     if let datatypes::ArrowDataType::Time32(unit) = &mut written.dtype {

@@ -1,7 +1,7 @@
 //! The Parquet files that store tables.
 
 use crate::{
-    Mutant, differences,
+    differences,
     error::{encode_error, unreadable},
     fingerprints::Fingerprints,
 };
@@ -117,33 +117,33 @@ impl Form {
 }
 
 /// Returns the zone map of an array. Long text bounds are truncated, and the upper bound is then rounded up.
-pub(crate) fn zone_of(array: &Array, mutant: Option<Mutant>) -> Zone {
+pub(crate) fn zone_of(array: &Array) -> Zone {
     let mut zone = Zone::of(array);
-    if let Value::Text(min) = &mut zone.least {
+    if let Value::Text(min) = &mut zone.min {
         min.truncate(BOUND_BYTES);
         min.shrink_to_fit();
     }
-    if zone.most.bytes().len() > BOUND_BYTES {
-        let cut = &zone.most.bytes()[..BOUND_BYTES];
+    if zone.max.bytes().len() > BOUND_BYTES {
+        let cut = &zone.max.bytes()[..BOUND_BYTES];
         let raised = cut
             .iter()
             .rposition(|byte| *byte < u8::MAX)
             .map(|last| [&cut[..last], &[cut[last] + 1]].concat());
-        zone.most = if planted!(mutant, ZoneCutShort) {
+        zone.max = if planted!("zone-cut-short") {
             Some(cut.to_vec())
         } else {
             raised
         }
         .map_or(Value::Null, Value::Text);
     }
-    if planted!(mutant, ZoneWithoutNan) && zone.most.float().is_nan() {
-        zone.most = array
+    if planted!("zone-without-nan") && zone.max.float().is_nan() {
+        zone.max = array
             .values()
             .filter(|value| !value.is_null() && !value.float().is_nan())
             .max()
-            .unwrap_or(zone.most);
+            .unwrap_or(zone.max);
     }
-    zone.has_nulls &= !planted!(mutant, ZoneWithoutNulls);
+    zone.has_nulls &= !planted!("zone-without-nulls");
     zone
 }
 
@@ -159,13 +159,11 @@ fn encoding_of(array: &Array, zone: &Zone) -> (Encoding, CompressionOptions) {
         sample.iter().collect::<BTreeSet<_>>().len() * 10 < sample.len() * 9
     };
     match array {
-        Array::Int(_)
-            if zone.most.int() - zone.least.int() < array.len() as i128 / 4 || repeats() =>
-        {
+        Array::Int(_) if zone.max.int() - zone.min.int() < array.len() as i128 / 4 || repeats() => {
             (Encoding::RleDictionary, CompressionOptions::Uncompressed)
         }
         // With a wider range, the deltas could need more than 64 bits.
-        Array::Int(_) if zone.most.int() - zone.least.int() < 1 << 62 => (
+        Array::Int(_) if zone.max.int() - zone.min.int() < 1 << 62 => (
             Encoding::DeltaBinaryPacked,
             CompressionOptions::Uncompressed,
         ),
@@ -180,7 +178,6 @@ pub(crate) fn encode(
     batch: &Batch,
     order: Option<&[u32]>,
     group_rows: usize,
-    mutant: Option<Mutant>,
 ) -> Result<Vec<u8>> {
     let mut note = Note {
         size: batch.size(),
@@ -215,11 +212,7 @@ pub(crate) fn encode(
             || batch.slice(first, group_rows),
             |order| batch.take(&order[first..batch.rows.min(first + group_rows)]),
         );
-        let zones: Vec<Zone> = group
-            .columns
-            .iter()
-            .map(|array| zone_of(array, mutant))
-            .collect();
+        let zones: Vec<Zone> = group.columns.iter().map(zone_of).collect();
         let mut chunks = Vec::new();
         for ((array, zone), ty) in group.columns.iter().zip(&zones).zip(&types) {
             let (encoding, compression) = encoding_of(array, zone);

@@ -39,7 +39,7 @@ impl Ids {
     }
 
     /// Returns a bit for each id in `bounds`, which is set if the id is below `limit` and not in the set.
-    pub(crate) fn complement(&self, bounds: Range<u64>, limit: u64) -> Bitmap {
+    pub fn complement(&self, bounds: Range<u64>, limit: u64) -> Bitmap {
         let offset = |id: u64| (id.clamp(bounds.start, bounds.end) - bounds.start) as usize;
         let len = offset(bounds.end);
         let mut bytes = vec![u8::MAX; len.div_ceil(8)];
@@ -59,7 +59,6 @@ impl Ids {
     }
 
     /// Returns whether the set has this id.
-    #[doc(hidden)]
     pub fn contains(&self, id: u64) -> bool {
         self.0
             .get(self.0.partition_point(|range| range.end <= id))
@@ -101,23 +100,5 @@ impl Ids {
                     .map(|range| range.start + by..range.end + by),
             )
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn complement_has_the_ids_that_are_absent_and_below_the_limit() {
-        let ids: Ids = [3..4, 7..9, 15..41, 47..48].into_iter().collect();
-        for start in 0..50 {
-            for end in start..50 {
-                for limit in [0, 8, 44, 100] {
-                    let expected = (start..end).map(|id| id < limit && !ids.contains(id));
-                    assert!(ids.complement(start..end, limit).iter().eq(expected));
-                }
-            }
-        }
     }
 }

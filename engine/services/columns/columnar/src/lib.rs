@@ -12,9 +12,8 @@
 mod arrow;
 mod catalog;
 mod command;
-mod compat;
 mod details;
-mod differences;
+pub mod differences;
 mod draft;
 mod error;
 mod exchange;
@@ -23,10 +22,9 @@ mod fingerprints;
 mod ids;
 mod keys;
 mod merge;
-mod mutant;
 mod nested;
 mod packer;
-mod statement_memory;
+pub mod statement_memory;
 mod store;
 mod table;
 mod temporary;
@@ -35,20 +33,14 @@ mod view;
 
 pub use catalog::Catalog;
 pub use command::{Command, Done, Inserted, Key, Seen, Step, Transaction};
-pub use compat::*;
-pub use details::{
-    ColumnDetails, DETAILS_SINCE, Details, Sequence, Source, UniqueKey, ViewDefinition,
-};
+pub use details::{ColumnDetails, Details, Sequence, Source, UniqueKey, ViewDefinition};
 pub use draft::Draft;
 pub use exchange::{Batches, Exchange, Exporter, Nested, import, import_parquet};
 pub use file::{DiskFiles, File};
-pub use holdfast_sql as sql;
 pub use ids::Ids;
-pub use keys::{KeyMutant, KeyWindow};
+pub use keys::KeyWindow;
 pub use merge::{Merge, MergePolicy, Merged};
-pub use mutant::Mutant;
 pub use packer::Packer;
-pub use statement_memory::statement_bytes;
 pub use store::{Sizes, Store, StoreOptions};
 pub use table::{Column, Schema, Table, Version};
 pub use temporary::Temporary;

@@ -1,7 +1,7 @@
 //! Merges adjacent parts into one sorted file, and drops the rows and columns that no retained version uses.
 
 use crate::{
-    Catalog, Column, Ids, Mutant, Sizes, Table,
+    Catalog, Column, Ids, Sizes, Table,
     packer::sorted_file,
     table::{Part, ROW},
     view::View,
@@ -28,7 +28,6 @@ pub struct Merge {
     sort_by: Vec<u32>,
     dropped: Arc<Ids>,
     sizes: Sizes,
-    mutant: Option<Mutant>,
 }
 
 /// The result of a merge, for [`Store::finish_merge`](crate::Store::finish_merge).
@@ -43,33 +42,16 @@ pub struct Merged {
 
 impl Merge {
     /// Plans the next merge, if one is due.
-    pub fn plan(
-        catalog: &Catalog,
-        policy: MergePolicy,
-        sizes: Sizes,
-        mutant: Option<Mutant>,
-    ) -> Option<Merge> {
+    pub fn plan(catalog: &Catalog, policy: MergePolicy, sizes: Sizes) -> Option<Merge> {
         let mut tables = catalog.tables.values().filter(|table| {
             policy == MergePolicy::Usual || policy == MergePolicy::Optimize(table.id)
         });
-        tables.find_map(|table| {
-            Some(Merge::of(
-                table,
-                choose(table, policy, sizes)?,
-                sizes,
-                mutant,
-            ))
-        })
+        tables.find_map(|table| Some(Merge::of(table, choose(table, policy, sizes)?, sizes)))
     }
 
-    pub(crate) fn of(
-        table: &Table,
-        indexes: Range<usize>,
-        sizes: Sizes,
-        mutant: Option<Mutant>,
-    ) -> Merge {
+    pub(crate) fn of(table: &Table, indexes: Range<usize>, sizes: Sizes) -> Merge {
         let parts: Vec<Part> = indexes.map(|index| table.parts[index].clone()).collect();
-        let oldest = if planted!(mutant, HistoryMergedAway) {
+        let oldest = if planted!("versions-merged-away") {
             table.version()
         } else {
             table.versions[0]
@@ -93,7 +75,6 @@ impl Merge {
             sort_by: table.schema().sort_by.clone(),
             dropped,
             sizes,
-            mutant,
         }
     }
 
@@ -106,20 +87,12 @@ impl Merge {
             .chain([ROW])
             .collect();
         let view = View::new(self.columns, &self.parts, u64::MAX, self.dropped.clone())?;
-        let batches = (0..view.pieces())
+        let batches = (0..view.row_groups())
             .map(|row_group| view.batch(files, row_group))
             .collect::<Result<Vec<_>>>()?;
         let has_rows = batches.iter().any(|batch| batch.rows > 0);
         let file = has_rows
-            .then(|| {
-                sorted_file(
-                    &ids,
-                    &Batch::concat(batches),
-                    &self.sort_by,
-                    self.sizes,
-                    self.mutant,
-                )
-            })
+            .then(|| sorted_file(&ids, &Batch::concat(batches), &self.sort_by, self.sizes))
             .transpose()?;
         Ok(Merged {
             table: self.table,
@@ -144,7 +117,8 @@ fn choose(table: &Table, policy: MergePolicy, sizes: Sizes) -> Option<Range<usiz
         let mut largest = 0;
         let mut best = None;
         for (count, file) in (1..).zip(files[first..].iter().map_while(|file| *file)) {
-            (total, largest) = (total + file.size, largest.max(file.size));
+            total += file.size;
+            largest = largest.max(file.size);
             if total > sizes.part_bytes {
                 break;
             }

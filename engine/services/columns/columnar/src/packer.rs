@@ -1,5 +1,5 @@
-use crate::{Mutant, Schema, Sizes, file::encode};
-use holdfast_sql::{Batch, Result, sorted_order};
+use crate::{Schema, Sizes, file::encode};
+use holdfast_sql::{Batch, Result, order::sorted_order};
 use std::sync::Arc;
 
 /// Encodes the rows of a large insert as sorted files. The node that receives the insert does this once, for all
@@ -8,18 +8,16 @@ use std::sync::Arc;
 pub struct Packer {
     schema: Arc<Schema>,
     sizes: Sizes,
-    mutant: Option<Mutant>,
     batches: Vec<Batch>,
     size: usize,
 }
 
 impl Packer {
     /// Creates a packer for rows that have all columns of a table.
-    pub fn new(schema: Arc<Schema>, sizes: Sizes, mutant: Option<Mutant>) -> Packer {
+    pub fn new(schema: Arc<Schema>, sizes: Sizes) -> Packer {
         Packer {
             schema,
             sizes,
-            mutant,
             batches: Vec::new(),
             size: 0,
         }
@@ -54,7 +52,7 @@ impl Packer {
     pub fn file(&mut self) -> Result<Option<Vec<u8>>> {
         let ids: Vec<u32> = self.schema.columns.iter().map(|column| column.id).collect();
         self.rows()
-            .map(|batch| sorted_file(&ids, &batch, &self.schema.sort_by, self.sizes, self.mutant))
+            .map(|batch| sorted_file(&ids, &batch, &self.schema.sort_by, self.sizes))
             .transpose()
     }
 }
@@ -65,7 +63,6 @@ pub(crate) fn sorted_file(
     batch: &Batch,
     sort_by: &[u32],
     sizes: Sizes,
-    mutant: Option<Mutant>,
 ) -> Result<Vec<u8>> {
     let keys: Vec<_> = sort_by
         .iter()
@@ -74,5 +71,5 @@ pub(crate) fn sorted_file(
     let order = (!keys.is_empty())
         .then(|| sorted_order(keys, batch.rows))
         .filter(|order| !order.is_sorted());
-    encode(ids, batch, order.as_deref(), sizes.group_rows, mutant)
+    encode(ids, batch, order.as_deref(), sizes.group_rows)
 }

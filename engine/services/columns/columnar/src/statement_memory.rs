@@ -1,10 +1,10 @@
 //! Estimates the memory that a statement needs for parsing and planning.
 
 /// The measured peak per token of `INSERT ... VALUES`, and per space.
-const TOKEN_BYTES: u64 = 290;
+pub const TOKEN_BYTES: u64 = 290;
 const SPACE_BYTES: u64 = 96;
 /// The number of copies of the text, such as those of string literals.
-const COPIES: u64 = 6;
+pub const COPIES: u64 = 6;
 
 /// Returns the estimate for a statement, in bytes.
 pub fn statement_bytes(text: &str) -> u64 {
@@ -47,20 +47,5 @@ fn after_quoted(mut text: &[u8], quote: u8) -> &[u8] {
             [first, rest @ ..] if *first == quote => return rest,
             [_, rest @ ..] => rest,
         };
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_literal_or_comment_is_one_token() {
-        let tokens =
-            |text: &str| (statement_bytes(text) - text.len() as u64 * COPIES) / TOKEN_BYTES;
-        assert_eq!(tokens("(1.5,abc,'x, y, z')"), 7);
-        assert_eq!(tokens("-- don't\n(1,2)/* it's */(3,4)"), 12);
-        assert_eq!(tokens(r"('it\'s','c:\',1)"), 7);
-        assert_eq!(tokens("'open"), 1);
     }
 }

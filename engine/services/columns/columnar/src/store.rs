@@ -1,7 +1,7 @@
 //! The on-disk tables of one replica.
 
 use crate::{
-    Catalog, Command, DiskFiles, Done, File, KeyWindow, Merge, Merged, Mutant, Transaction,
+    Catalog, Command, DiskFiles, Done, File, KeyWindow, Merge, Merged, Transaction,
     file::segment_of,
     table::{Data, Part},
     unique,
@@ -9,7 +9,8 @@ use crate::{
 use holdfast_host::Disk;
 use holdfast_planted::planted;
 use holdfast_segments::{Manifest, Options, Segment, Segments, SegmentsError};
-use holdfast_sql::{self as sql, ErrorKind, FileName, Rows, time::HOUR};
+use holdfast_sql as sql;
+use holdfast_sql::{ErrorKind, FileName, Rows, time::HOUR};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -60,9 +61,7 @@ pub struct StoreOptions {
     /// The size limits.
     pub sizes: Sizes,
     /// Whether a corrupt file is an error at startup. Otherwise, only its table is unavailable.
-    pub mends: bool,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
+    pub repairs: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -100,7 +99,7 @@ pub struct Store {
     /// The total size of the commands that have added rows to the write buffer.
     buffered: usize,
     is_saved: bool,
-    #[doc(hidden)]
+    /// The idempotency keys that it retains.
     pub key_window: KeyWindow,
 }
 
@@ -117,7 +116,6 @@ impl Store {
             Options {
                 directory: options.directory.clone(),
                 identity: options.identity,
-                mutant: None,
             },
         )?;
         let mut store = Store {
@@ -176,7 +174,10 @@ impl Store {
                 .map(|(name, rows)| self.file(disk, *name, *rows))
                 .collect::<Result<_>>()?;
         }
-        (self.applied, self.catalog, self.uploads, self.buffered) = (applied, catalog, uploads, 0);
+        self.applied = applied;
+        self.catalog = catalog;
+        self.uploads = uploads;
+        self.buffered = 0;
         Ok(())
     }
 
@@ -188,7 +189,7 @@ impl Store {
         let mut files = DiskFiles::new(disk, &self.options.directory);
         let file = Arc::new(match (File::open(&mut files, name), files.failure) {
             (Ok(file), _) => file,
-            (Err(error), Some(SegmentsError::Damaged { .. })) if !self.options.mends => {
+            (Err(error), Some(SegmentsError::Corrupt { .. })) if !self.options.repairs => {
                 File::corrupt(name, rows, error.message)
             }
             (Err(error), failure) => {
@@ -288,7 +289,8 @@ impl Store {
                 "entry {index} contains a command from a newer version: upgrade this node"
             ))
         })?;
-        (self.applied, self.is_saved) = (index, false);
+        self.applied = index;
+        self.is_saved = false;
         self.uploads
             .retain(|_, upload| upload.time + UPLOAD_TIMEOUT > now);
         let lost = || ErrorKind::Conflict.because("the upload expired; try again");
@@ -311,8 +313,9 @@ impl Store {
                 if offset > upload.received {
                     return Ok(Err(lost()));
                 }
-                if offset == upload.received || planted!(self.options.mutant, PieceTakenTwice) {
-                    (upload.time, upload.received) = (now, offset + bytes.len() as u64);
+                if offset == upload.received || planted!("piece-taken-twice") {
+                    upload.time = now;
+                    upload.received = offset + bytes.len() as u64;
                     upload.unfinished.extend(bytes);
                     if ends_file {
                         let file =
@@ -355,13 +358,9 @@ impl Store {
             .collect();
         let before = self.catalog.clone();
         self.key_window.evict(&mut self.catalog, now);
-        let mutant = self.options.mutant;
-        let done = self.catalog.commit(
-            transaction,
-            now,
-            &|name| files.iter().find(|file| file.name == name).cloned(),
-            mutant,
-        );
+        let done = self.catalog.commit(transaction, now, &|name| {
+            files.iter().find(|file| file.name == name).cloned()
+        });
         if !done.as_ref().is_ok_and(|done| !done.is_replayed) {
             return Ok(done);
         }
@@ -374,7 +373,7 @@ impl Store {
         match files.failure {
             // Other replicas can read their files, so rejecting the transaction would make this one diverge.
             Some(failure)
-                if self.options.mends || !matches!(failure, SegmentsError::Damaged { .. }) =>
+                if self.options.repairs || !matches!(failure, SegmentsError::Corrupt { .. }) =>
             {
                 Err(failure)
             }
@@ -394,14 +393,9 @@ impl Store {
                 .map(|(index, _)| index)
                 .collect();
             let runs = indexes.chunk_by(|previous, next| previous + 1 == *next);
-            merges.extend(runs.map(|run| {
-                Merge::of(
-                    table,
-                    run[0]..run[0] + run.len(),
-                    self.options.sizes,
-                    self.options.mutant,
-                )
-            }));
+            merges.extend(
+                runs.map(|run| Merge::of(table, run[0]..run[0] + run.len(), self.options.sizes)),
+            );
         }
         for merge in merges {
             let merged = merge
@@ -456,7 +450,7 @@ impl Store {
         }
         table.parts.append(after);
         table.bury();
-        let gone = if planted!(self.options.mutant, DeleteLostInMerge) {
+        let gone = if planted!("rows-back-after-merge") {
             Arc::new([ids].into_iter().collect())
         } else {
             merged.dropped
@@ -472,7 +466,7 @@ impl Store {
         if self.is_saved && self.obsolete_bytes() == 0 {
             return Ok(());
         }
-        if !planted!(self.options.mutant, BufferNotSaved) {
+        if !planted!("rows-not-saved") {
             self.flush(disk)?;
         }
         self.catalog.for_each_table(|table| table.bury());
@@ -494,7 +488,7 @@ impl Store {
             parts,
             uploads: self.uploads.clone(),
         };
-        if planted!(self.options.mutant, KeysNotSaved) {
+        if planted!("insert-keys-not-saved") {
             saved.catalog.keys.clear();
             saved.catalog.key_times.clear();
         }
@@ -507,7 +501,7 @@ impl Store {
                     .flat_map(|upload| &upload.names)
                     .any(|(own, _)| own == name)
         };
-        let ignores_readers = planted!(self.options.mutant, ReadersIgnored);
+        let ignores_readers = planted!("files-gone-under-reader");
         for (name, _) in self.files.extract_if(.., |name, file| {
             file.strong_count() == 0 || ignores_readers && !is_own(name)
         }) {
@@ -552,7 +546,7 @@ impl Store {
         for (name, table) in self.catalog.tables() {
             let view = table.view_at(None)?;
             let mut rows = 0u64;
-            for row_group in 0..view.pieces() {
+            for row_group in 0..view.row_groups() {
                 let batch = view.batch(files, row_group)?;
                 rows =
                     (0..batch.rows).fold(rows, |sum, row| sum.wrapping_add(hash(&batch.row(row))));

@@ -1,6 +1,6 @@
 //! A table: its versions, which are the same on all replicas, and the parts in which this replica stores its rows.
 
-use crate::{Details, File, Ids, Mutant, file::zone_of};
+use crate::{Details, File, Ids, file::zone_of};
 use holdfast_planted::planted;
 use holdfast_sql::{
     Array, Batch, Bitmap, ErrorKind, Field, Files, Moment, Result, Type, Value, Zone, quote,
@@ -94,20 +94,14 @@ impl Schema {
     }
 
     /// Adds a column.
-    pub fn add(
-        &mut self,
-        field: Field,
-        default: Option<String>,
-        missing: Value,
-        mutant: Option<Mutant>,
-    ) -> Result<()> {
+    pub fn add(&mut self, field: Field, default: Option<String>, missing: Value) -> Result<()> {
         self.check_name(&field.name)?;
         if self.columns.len() == MAX_COLUMNS {
             return Err(
                 ErrorKind::Limit.because(format!("a table can have at most {MAX_COLUMNS} columns"))
             );
         }
-        if planted!(mutant, ColumnIdReused) {
+        if planted!("column-id-reused") {
             self.last_id = self
                 .columns
                 .iter()
@@ -360,7 +354,7 @@ impl Table {
 
     /// Adds rows to the newest version. In-memory batches are concatenated whenever two reach the same size, which
     /// keeps their number small.
-    pub(crate) fn buffer(&mut self, mut batch: Batch, mutant: Option<Mutant>) {
+    pub(crate) fn buffer(&mut self, mut batch: Batch) {
         let (columns, mut ids): (Vec<u32>, _) = (
             self.schema()
                 .columns
@@ -379,15 +373,12 @@ impl Table {
             && last.batch.rows <= batch.rows
             && last.batch.rows + batch.rows <= MAX_BUFFERED_ROWS
         {
-            (ids.start, batch) = (before.start, Batch::concat(vec![last.batch.clone(), batch]));
+            ids.start = before.start;
+            batch = Batch::concat(vec![last.batch.clone(), batch]);
             batch.columns = batch.columns.into_iter().map(Array::repacked).collect();
             self.parts.pop_back();
         }
-        let zones = batch
-            .columns
-            .iter()
-            .map(|column| zone_of(column, mutant))
-            .collect();
+        let zones = batch.columns.iter().map(zone_of).collect();
         self.parts.push_back(Part {
             ids,
             data: Data::Memory(Arc::new(Buffered {
@@ -401,7 +392,8 @@ impl Table {
     /// Allocates ids for new rows in the newest version.
     pub(crate) fn take_ids(&mut self, count: u64) -> Range<u64> {
         let version = self.versions.back_mut().expect("a table has a version");
-        (version.next_row, version.rows) = (version.next_row + count, version.rows + count);
+        version.next_row += count;
+        version.rows += count;
         version.next_row - count..version.next_row
     }
 }
@@ -456,13 +448,13 @@ impl Part {
         let id = |index: usize| Value::Int(i128::from(self.ids.start) + index as i128);
         stored.cloned().unwrap_or_else(|| match column.id {
             ROW => Zone {
-                least: id(self.rows(group).start),
-                most: id(self.rows(group).end - 1),
+                min: id(self.rows(group).start),
+                max: id(self.rows(group).end - 1),
                 has_nulls: false,
             },
             _ => Zone {
-                least: column.missing.clone(),
-                most: column.missing.clone(),
+                min: column.missing.clone(),
+                max: column.missing.clone(),
                 has_nulls: column.missing.is_null(),
             },
         })

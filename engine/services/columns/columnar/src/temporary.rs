@@ -44,7 +44,6 @@ impl Temporary {
             },
             0,
             &|_| None,
-            None,
         )?;
         if let Some(table) = self.0.tables.get_mut(&name) {
             table.expire(i64::MAX);
@@ -60,7 +59,7 @@ impl Temporary {
     /// Adds rows to a table.
     pub fn append(&mut self, name: &Name, rows: Batch) {
         if let Some(table) = self.0.tables.get_mut(name) {
-            table.buffer(rows, None);
+            table.buffer(rows);
         }
     }
 

@@ -70,7 +70,7 @@ fn for_each_key(
     take: &mut dyn FnMut(u128),
 ) -> Result<()> {
     let view = table.rows_in(ids)?;
-    for row_group in 0..view.pieces() {
+    for row_group in 0..view.row_groups() {
         let mask = view.visible(files, row_group)?;
         let columns = indexes
             .iter()

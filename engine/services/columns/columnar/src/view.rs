@@ -113,7 +113,7 @@ impl View {
 }
 
 impl Rows for View {
-    fn pieces(&self) -> usize {
+    fn row_groups(&self) -> usize {
         self.row_groups.len()
     }
 
@@ -142,8 +142,8 @@ impl Rows for View {
         let column = &self.columns[column];
         let zone = part.zone(*group, column);
         // An unknown upper bound is null, which sorts above all values.
-        let values = &values[values.partition_point(|value| *value < zone.least)..];
-        let values = &values[..values.partition_point(|value| *value <= zone.most)];
+        let values = &values[values.partition_point(|value| *value < zone.min)..];
+        let values = &values[..values.partition_point(|value| *value <= zone.max)];
         if !values.is_empty()
             && row_group < MAX_FINGERPRINTED_ROW_GROUPS
             && self.key_columns.contains(&column.id)
@@ -164,7 +164,7 @@ impl Rows for View {
         } = &self.row_groups[row_group];
         let numbers = &self.columns[self.columns.len() - 1];
         let zone = part.zone(*group, numbers);
-        let span = zone.least.int() as u64..zone.most.int() as u64 + 1;
+        let span = zone.min.int() as u64..zone.max.int() as u64 + 1;
         if span.end <= self.next_row && self.deleted.within(span.clone()).next().is_none() {
             return Ok(None);
         }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 /// A parsed statement of any kind.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Command {
     /// A statement that none of the other variants covers.
     Basic(Statement),
@@ -35,7 +34,6 @@ pub enum Command {
 
 /// A command that only a connection can run, because it keeps state between statements.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum ConnectionCommand {
     /// `DECLARE`, and whether the cursor outlives its transaction.
     Declare(String, Select, bool),
@@ -158,7 +156,6 @@ impl Write {
     }
 
     /// Returns whether it updates rows, or deletes only some.
-    #[doc(hidden)]
     pub fn is_mutation(&self) -> bool {
         match &self.action {
             Action::Insert { on_conflict, .. } => on_conflict.is_some(),
@@ -194,7 +191,6 @@ impl From<Change> for Write {
 
 /// The kinds of relation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RelationKind {
     /// A table.
     Table,
@@ -210,7 +206,6 @@ pub enum RelationKind {
 
 /// How long a relation exists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lifetime {
     /// Until it is dropped.
     #[default]
@@ -223,7 +218,6 @@ pub enum Lifetime {
 
 /// The clauses of `CREATE TABLE` that [`Create`] lacks.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct TableOptions {
     /// Whether the table is temporary.
     pub lifetime: Lifetime,
@@ -247,7 +241,6 @@ pub struct TableOptions {
 
 /// The properties of a new column that [`ColumnDefinition`] lacks.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ColumnOptions {
     /// The refinement of its type.
     pub subtype: Subtype,
@@ -259,7 +252,6 @@ pub struct ColumnOptions {
 
 /// The ways to declare a column that a sequence fills.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-#[non_exhaustive]
 pub enum Identity {
     /// The type `serial`.
     Serial,
@@ -271,7 +263,6 @@ pub enum Identity {
 
 /// The options of a sequence.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SequenceOptions {
     /// The first value.
     pub start: Option<i64>,
@@ -283,7 +274,6 @@ pub struct SequenceOptions {
 
 /// A constraint, with its name if one was given.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Constraint {
     /// A key, with its columns.
     Key(Option<String>, KeyKind, Vec<String>),
@@ -295,7 +285,6 @@ pub enum Constraint {
 
 /// The ways to declare that values are unique.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-#[non_exhaustive]
 pub enum KeyKind {
     /// `PRIMARY KEY`.
     Primary,
@@ -307,7 +296,6 @@ pub enum KeyKind {
 
 /// `CREATE [MATERIALIZED] VIEW`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CreateView {
     /// The name, the sort order and the query.
     pub create: Create,
@@ -327,7 +315,6 @@ pub struct CreateView {
 
 /// `DROP` of relations.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct DropRelations {
     /// Their kind.
     pub kind: RelationKind,
@@ -341,7 +328,6 @@ pub struct DropRelations {
 
 /// A change to the definition of a relation.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum TableChange {
     /// Drops or renames a column, renames the relation, or sets its history.
     Basic(Alteration),

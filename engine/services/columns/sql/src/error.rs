@@ -110,16 +110,21 @@ impl ErrorKind {
 
 /// An error condition that is more specific than its [`ErrorKind`].
 ///
-/// [`Error`] and [`ErrorKind`] are exhaustive and serialized, so neither can grow. The start of the message encodes the
+/// [`Error`] and [`ErrorKind`] are stored and sent between members, so neither can grow. The start of the message encodes the
 /// condition instead.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
+    /// A row duplicates a unique key.
     UniqueViolation,
+    /// A row fails a `CHECK` constraint.
     CheckViolation,
+    /// A string exceeds the length of its type.
     StringTooLong,
+    /// Other relations depend on the one that is dropped or changed.
     DependentObjects,
+    /// The cursor does not exist.
     NoCursor,
+    /// The prepared statement does not exist.
     NoPreparedStatement,
 }
 

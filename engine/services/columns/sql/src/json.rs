@@ -1,6 +1,6 @@
 //! A JSON tree that keeps the text of numbers, so that no digit is lost.
 
-use crate::{ErrorKind, Result, SqlType, Subtype, Type, Value, excerpt, list};
+use crate::{ErrorKind, Result, Value, excerpt};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 use std::{borrow::Cow, fmt};
@@ -138,47 +138,6 @@ pub(crate) fn type_name(json: &str) -> &'static str {
 
 pub(crate) fn quoted(text: &str) -> String {
     serde_json::to_string(text).expect("a string encodes")
-}
-
-/// Converts a value as `to_json` does.
-pub(crate) fn of_value(ty: SqlType, value: &Value) -> Result<String> {
-    if value.is_null() {
-        return Ok("null".into());
-    }
-    if let Some(element) = ty.element() {
-        let values = list::read(element.ty, &value.text())?;
-        let elements: Result<Vec<_>> = values
-            .iter()
-            .map(|value| of_value(element, value))
-            .collect();
-        return Ok(format!("[{}]", elements?.join(",")));
-    }
-    if let Subtype::Map(key, item) = ty.subtype {
-        let member = |pair: &[Value; 2]| {
-            Ok(format!(
-                "{}:{}",
-                quoted(&key.show(&pair[0])),
-                of_value(item.into(), &pair[1])?
-            ))
-        };
-        let members: Result<Vec<_>> = list::entries([key, item], value)?
-            .as_chunks()
-            .0
-            .iter()
-            .map(member)
-            .collect();
-        return Ok(format!("{{{}}}", members?.join(",")));
-    }
-
-    let text = ty.show(value);
-    Ok(match ty.ty {
-        Type::Json | Type::Bool => text,
-        number if number.is_number() && value.float().is_finite() => text,
-        Type::Timestamp | Type::TimestampTz => {
-            quoted(&text.replacen(' ', "T", 1).replace("+00", "+00:00"))
-        }
-        _ => quoted(&text),
-    })
 }
 
 /// Writes a number without an exponent.

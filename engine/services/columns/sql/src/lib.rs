@@ -10,21 +10,24 @@
 mod array;
 mod bind;
 pub mod command;
-mod compat;
+mod convert;
 mod error;
 mod eval;
 mod expr;
 mod functions;
+mod hash;
+mod identifier;
 mod input;
+mod integer_set;
 mod json;
 pub mod list;
 mod numeric;
 mod optimize;
 mod parse;
+mod pattern;
 mod plan;
 mod run;
 mod scale;
-mod shared;
 pub mod statement;
 mod subtype;
 mod table;
@@ -32,6 +35,7 @@ mod text;
 pub mod time;
 mod types;
 mod value;
+mod working_table;
 mod zone;
 mod zone_names;
 
@@ -41,19 +45,16 @@ pub use bind::{
     View, WritePlan, Written,
 };
 pub use command::Command;
-#[doc(hidden)]
 pub use error::Condition;
 pub use error::{Error, ErrorKind, Result, excerpt};
 pub use eval::cast;
-pub use functions::ExternalFunction;
+pub use functions::{ExternalFunction, function_names};
+pub use identifier::quote;
 pub use parse::{
-    Dialect, keywords, parse, parse_in, parse_name, parse_sql_type, parse_type, quote,
-    rename_column,
+    Dialect, keywords, parse, parse_in, parse_name, parse_sql_type, parse_type, rename_column,
 };
 pub use polars_arrow::bitmap::Bitmap;
-pub use run::{Budget, Context, Cursor, Reservation, Scanned, sorted_order};
-#[doc(hidden)]
-pub use scale::DECIMAL_SCALES_SINCE;
+pub use run::{Budget, Context, Cursor, Reservation, Scanned, order};
 pub use statement::{Name, Statement};
 pub use subtype::{SqlType, Subtype};
 pub use table::{FileName, Files, InMemory, Rows, Scratch, Table, Task, Zone};

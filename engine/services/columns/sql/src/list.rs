@@ -10,8 +10,7 @@
 //! ```
 
 use crate::{
-    Dialect, Error, ErrorKind, Result, SqlType, Subtype, Type, Value, excerpt, functions::bounded,
-    json,
+    Dialect, Error, ErrorKind, Result, SqlType, Subtype, Type, Value, excerpt, json, value::bounded,
 };
 use std::{borrow::Cow, str::CharIndices};
 
@@ -224,9 +223,42 @@ pub fn write_map(types: [Type; 2], values: &[Value]) -> Result<Value> {
     Ok(Value::Text(out))
 }
 
-/// Formats an array or a map as JSON.
+/// Converts a value as `to_json` does.
 pub fn in_json(ty: SqlType, value: &Value) -> Result<String> {
-    json::of_value(ty, value)
+    if value.is_null() {
+        return Ok("null".into());
+    }
+    if let Some(element) = ty.element() {
+        let values = read(element.ty, &value.text())?;
+        let elements: Result<Vec<_>> = values.iter().map(|value| in_json(element, value)).collect();
+        return Ok(format!("[{}]", elements?.join(",")));
+    }
+    if let Subtype::Map(key, item) = ty.subtype {
+        let member = |pair: &[Value; 2]| {
+            Ok(format!(
+                "{}:{}",
+                json::quoted(&key.show(&pair[0])),
+                in_json(item.into(), &pair[1])?
+            ))
+        };
+        let members: Result<Vec<_>> = entries([key, item], value)?
+            .as_chunks()
+            .0
+            .iter()
+            .map(member)
+            .collect();
+        return Ok(format!("{{{}}}", members?.join(",")));
+    }
+
+    let text = ty.show(value);
+    Ok(match ty.ty {
+        Type::Json | Type::Bool => text,
+        number if number.is_number() && value.float().is_finite() => text,
+        Type::Timestamp | Type::TimestampTz => {
+            json::quoted(&text.replacen(' ', "T", 1).replace("+00", "+00:00"))
+        }
+        _ => json::quoted(&text),
+    })
 }
 
 /// Formats an array or a map in ClickHouse's syntax.

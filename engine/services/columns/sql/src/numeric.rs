@@ -1,6 +1,6 @@
 //! Conversions of decimals that lose no digit.
 
-use crate::{ErrorKind, Result, Type, Value, excerpt};
+use crate::{Error, ErrorKind, Result, Type, Value, excerpt};
 
 /// Removes trailing zeros from an unscaled value. Returns it with its new scale.
 pub(crate) fn without_zeros(mut number: i128, mut scale: u8) -> (i128, u8) {
@@ -37,7 +37,6 @@ pub(crate) fn scales(text: &str) -> (i64, i64) {
 
 impl Type {
     /// Parses a value as [`read`](Self::read) does, but rejects a decimal that would have to be rounded, and keeps its scale.
-    #[doc(hidden)]
     pub fn read_exactly(self, text: &str) -> Result<Value> {
         let value = self.read(text)?;
         if matches!(self, Type::Decimal(_, scale) if scales(text).1 > scale.into()) {
@@ -51,13 +50,11 @@ impl Type {
     }
 
     /// Returns a value of a `numeric` without a precision that shows as many places as the number in `text`.
-    #[doc(hidden)]
     pub fn with_scale_of(self, value: Value, text: &str) -> Value {
         self.with_scale(value, scales(text).0)
     }
 
     /// Parses a decimal, and returns it with the narrowest type that has its digits.
-    #[doc(hidden)]
     pub fn read_decimal(text: &str) -> Result<(Type, Value)> {
         let widest = |decimals: i64| {
             let scale = u8::try_from(decimals)
@@ -83,4 +80,19 @@ impl Type {
             .map_or(1, |exponent| exponent as u8 + 1);
         Ok((Type::decimal(digits.saturating_sub(scale), scale), value))
     }
+}
+
+pub(crate) fn division_by_zero() -> Error {
+    ErrorKind::Division.because("division by zero")
+}
+
+/// Divides by a positive number, and rounds half away from zero.
+pub(crate) fn round_division(number: i128, divisor: i128) -> i128 {
+    let rest = (number % divisor).abs();
+    number / divisor
+        + if rest >= divisor - rest {
+            number.signum()
+        } else {
+            0
+        }
 }

@@ -15,10 +15,6 @@
 use crate::{Array, SqlType, Subtype, Type, Value, numeric::without_zeros};
 use polars_arrow::array::PrimitiveArray;
 
-/// The first data version whose tables may hold tagged values.
-#[doc(hidden)]
-pub const DECIMAL_SCALES_SINCE: u32 = 30;
-
 const NUMBER_BITS: u32 = 119;
 const NUMBER_MASK: u128 = (1 << NUMBER_BITS) - 1;
 /// The smallest magnitude of a tagged value.
@@ -44,7 +40,7 @@ impl Type {
     /// Returns an untagged number that shows `scale` places, or more if it needs them.
     ///
     /// A number of 36 digits or more leaves no room for a tag, and shows no trailing zeros.
-    pub(crate) fn tagged(self, number: i128, scale: u8) -> i128 {
+    pub fn tagged(self, number: i128, scale: u8) -> i128 {
         let magnitude = number.unsigned_abs();
         let scale = scale.min(Type::MAX_DIGITS);
         let has_room = self.is_wide() && magnitude <= NUMBER_MASK;
@@ -56,7 +52,6 @@ impl Type {
     }
 
     /// Returns a value of a `numeric` without a precision that shows `scale` places.
-    #[doc(hidden)]
     pub fn with_scale(self, value: Value, scale: i64) -> Value {
         match value {
             Value::Int(number) => {
@@ -82,7 +77,6 @@ impl SqlType {
 
 impl Value {
     /// Returns the value without the scale of a `numeric` that has no precision.
-    #[doc(hidden)]
     #[must_use]
     pub fn untagged(self) -> Value {
         match self {
@@ -94,7 +88,6 @@ impl Value {
 
 impl Array {
     /// Returns the values without the scales of a `numeric` that has no precision.
-    #[doc(hidden)]
     #[must_use]
     pub fn untagged(self) -> Array {
         match &self {
@@ -126,36 +119,5 @@ impl Array {
         let numbers = (0..self.len()).map(|row| ty.tagged(self.int_at(row), scale(row)));
         Array::Wide(PrimitiveArray::from_vec(numbers.collect()))
             .with_validity(self.validity().cloned())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::types::power;
-
-    #[test]
-    fn a_tag_changes_the_text_of_a_number_but_not_its_value() {
-        let largest = power(35) - 1;
-        for (number, scale, text) in [
-            (1_500_000_000, 2, "1.50"),
-            (-1_500_000_000, 12, "-1.500000000000"),
-            (1_250_000_000, 1, "1.25"),
-            (0, 3, "0.000"),
-            (0, 0, "0"),
-            (largest, 10, "99999999999999999999999999.9999999990"),
-            (power(37), 1, "10000000000000000000000000000"),
-        ] {
-            let tagged = Type::NUMERIC.tagged(number, scale);
-            assert_eq!(untagged(tagged), number);
-            assert_eq!(SqlType::NUMERIC.show(&Value::Int(tagged)), text);
-        }
-    }
-
-    #[test]
-    fn no_number_in_range_and_no_saturated_result_looks_tagged() {
-        for number in [power(38) - 1, 1 - power(38), i128::MAX, i128::MIN] {
-            assert_eq!(untagged(number), number);
-        }
     }
 }

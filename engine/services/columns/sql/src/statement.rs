@@ -99,7 +99,6 @@ pub struct Select {
 
 impl Select {
     /// For `SELECT ... FOR UPDATE`, returns the `UPDATE` that rewrites the rows without changing them.
-    #[doc(hidden)]
     pub fn claim(&self) -> Option<&Write> {
         self.claim.as_deref()
     }
@@ -112,7 +111,6 @@ impl Select {
 
 /// A statement with the clauses that its session must apply or reject.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Parsed {
     /// The statement.
     pub command: Command,
@@ -128,7 +126,6 @@ pub struct Parsed {
 
 /// The CSV columns in which quotes do not decide whether a value is null.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ForcedNulls {
     /// `FORCE_NULL`: the null string is null even in quotes.
     pub null: Vec<String>,
@@ -138,7 +135,6 @@ pub struct ForcedNulls {
 
 /// An assignment to a session setting.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Assignment {
     /// The lowercase name of the setting, or `all`.
     pub name: String,
@@ -347,4 +343,14 @@ impl Statement {
                 | Optimize(_)
         )
     }
+}
+
+/// The rows that `EXCLUDE` removes from a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Exclusion {
+    CurrentRow,
+    /// The current row and its peers.
+    Group,
+    /// The peers, but not the current row.
+    Ties,
 }

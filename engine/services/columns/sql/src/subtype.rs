@@ -9,7 +9,6 @@ use std::fmt;
 
 /// A refinement of a [`Type`]. It is persisted in tables, so new variants must be added at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Subtype {
     /// The type itself.
     #[default]
@@ -87,7 +86,6 @@ impl Subtype {
 /// assert_eq!((integers.to_string().as_str(), integers.oid()), ("integer[]", 1007));
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SqlType {
     /// The representation.
     pub ty: Type,
@@ -134,7 +132,6 @@ impl SqlType {
     /// `jsonb`.
     pub const JSONB: SqlType = Type::Json.with(Subtype::Jsonb);
     /// `numeric` without a precision.
-    #[doc(hidden)]
     pub const NUMERIC: SqlType = Type::NUMERIC.with(Subtype::Numeric);
     /// `oid`.
     pub const OID: SqlType = Type::Int64.with(Subtype::Oid);
@@ -252,7 +249,6 @@ impl SqlType {
     }
 
     /// Formats a value as [`Type::show`] does, but a `numeric` without a precision has its own scale.
-    #[doc(hidden)]
     pub fn show(self, value: &Value) -> String {
         let (Subtype::Numeric, Value::Int(number)) = (self.subtype, value) else {
             return self.ty.show(value);

@@ -71,7 +71,7 @@ impl Table {
 /// The rows of a table, in row groups that are read or skipped as a whole.
 pub trait Rows: Debug + Send + Sync {
     /// Returns the number of row groups.
-    fn pieces(&self) -> usize;
+    fn row_groups(&self) -> usize;
 
     /// Returns the number of rows in a row group, including invisible ones.
     fn rows(&self, row_group: usize) -> usize;
@@ -87,7 +87,6 @@ pub trait Rows: Debug + Send + Sync {
     }
 
     /// Returns false if a text column has none of these values in a row group. It may return true without looking.
-    #[doc(hidden)]
     fn may_contain(
         &self,
         _files: &mut dyn Files,
@@ -162,9 +161,9 @@ pub trait Files {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
     /// The lower bound, or null if all rows are null.
-    pub least: Value,
+    pub min: Value,
     /// The upper bound, or null if it is unknown.
-    pub most: Value,
+    pub max: Value,
     /// Whether any row may be null.
     pub has_nulls: bool,
 }
@@ -176,24 +175,24 @@ impl Zone {
         let bounds: Option<(Value, Value)> = match array {
             Array::Int(array) => array
                 .min_max_ignore_nan_kernel()
-                .map(|(least, max)| (least.into(), max.into())),
+                .map(|(min, max)| (min.into(), max.into())),
             Array::Text(array) => array
                 .min_ignore_nan_kernel()
                 .zip(array.max_ignore_nan_kernel())
-                .map(|(least, max)| (Value::Text(least.into()), Value::Text(max.into()))),
+                .map(|(min, max)| (Value::Text(min.into()), Value::Text(max.into()))),
             _ => {
                 let rows = || (0..array.len()).filter(|row| !array.is_null(*row));
                 let order = |left: &usize, other: &usize| array.compare(*left, *other);
                 rows()
                     .min_by(order)
                     .zip(rows().max_by(order))
-                    .map(|(least, max)| (array.get(least), array.get(max)))
+                    .map(|(min, max)| (array.get(min), array.get(max)))
             }
         };
-        let (least, max) = bounds.unwrap_or_default();
+        let (min, max) = bounds.unwrap_or_default();
         Zone {
-            least,
-            most: max,
+            min,
+            max,
             has_nulls: array.validity().is_some(),
         }
     }
@@ -204,7 +203,7 @@ impl Zone {
 pub struct InMemory(pub Vec<Batch>);
 
 impl Rows for InMemory {
-    fn pieces(&self) -> usize {
+    fn row_groups(&self) -> usize {
         self.0.len()
     }
 
@@ -229,8 +228,8 @@ impl Rows for InMemory {
 struct Projected(Arc<dyn Rows>, Vec<(usize, Subtype)>);
 
 impl Rows for Projected {
-    fn pieces(&self) -> usize {
-        self.0.pieces()
+    fn row_groups(&self) -> usize {
+        self.0.row_groups()
     }
 
     fn rows(&self, row_group: usize) -> usize {
@@ -284,7 +283,7 @@ impl Series {
 }
 
 impl Rows for Series {
-    fn pieces(&self) -> usize {
+    fn row_groups(&self) -> usize {
         self.count.div_ceil(Self::ROW_GROUP_ROWS)
     }
 

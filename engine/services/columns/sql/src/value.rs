@@ -1,3 +1,4 @@
+use crate::{ErrorKind, Result};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, cmp::Ordering};
 
@@ -143,5 +144,19 @@ impl From<String> for Value {
 impl<T: Into<Value>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Value {
         value.map_or(Value::Null, Into::into)
+    }
+}
+
+/// The maximum length of a string that a function builds from shorter ones.
+const MAX_STRING_BYTES: usize = 64 << 20;
+
+/// Fails if a string of this size is too long.
+pub(crate) fn bounded(bytes: usize) -> Result<()> {
+    if bytes <= MAX_STRING_BYTES {
+        Ok(())
+    } else {
+        Err(ErrorKind::Limit.because(format!(
+            "the resulting string would exceed {MAX_STRING_BYTES} bytes"
+        )))
     }
 }

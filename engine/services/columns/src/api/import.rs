@@ -15,7 +15,7 @@ use holdfast_api::{
         RequestBody,
     },
 };
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Statement, parse_type,
     statement::{CopyOptions, Target},
 };
@@ -106,7 +106,7 @@ pub(super) const IMPORT: Operation = Operation {
         about: "An xlsx file, or CSV, JSON objects, Parquet or Arrow, optionally compressed with gzip, zip, zstd or LZ4.",
     }),
     reply: Reply::json::<ImportReply>("The import was committed."),
-    refusals: WRITE_ERRORS,
+    errors: WRITE_ERRORS,
     run: |call| Box::pin(import(call)),
 };
 
@@ -163,7 +163,7 @@ fn import_options(mut query: Query) -> Result<(CopyOptions, Import), Problem> {
             &mut query,
             "on_error",
             &[
-                ("refuse", OnError::Refuse),
+                ("refuse", OnError::Reject),
                 ("skip", OnError::Skip),
                 ("null", OnError::Null),
             ],

@@ -5,19 +5,16 @@ mod sql;
 mod tables;
 
 pub use crate::input::OnError;
-#[doc(hidden)]
 pub use crate::input::is_row_error;
 use crate::{Columns, session::Session};
 use holdfast_api::{
     Parts, Problem, ProblemKind as P, Typed,
     backend::READ,
     idempotency::IdempotencyKey,
-    table::{Call, Kind, Parameter, ParameterLocation, Path, Service},
+    table::{Call, Kind, Parameter, ParameterLocation, Path, Routes},
 };
-use holdfast_columnar::{
-    Key,
-    sql::{Dialect, Error, ErrorKind, Name, parse_name},
-};
+use holdfast_columnar::Key;
+use holdfast_sql::{Dialect, Error, ErrorKind, Name, parse_name};
 pub use import::{IMPORT_PATH, ImportReply};
 pub use sql::{ChangeReply, QUERY_PATH, SQL_PATH, SqlRequest};
 pub(crate) use tables::describe;
@@ -27,7 +24,7 @@ pub use tables::{
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "columns",
     about: "Column-oriented tables, queried with SQL. PostgreSQL and ClickHouse clients connect on separate ports.",
     paths: &[
@@ -60,7 +57,7 @@ const DEFINITION: Service = Service {
             label: "columns",
             parameters: &[Parameter {
                 name: "table",
-                place: ParameterLocation::Path,
+                location: ParameterLocation::Path,
                 kind: Kind::Text,
                 about: "The table name, in SQL syntax.",
             }],
@@ -68,7 +65,7 @@ const DEFINITION: Service = Service {
         },
     ],
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const IDEMPOTENCY: Parameter = Parameter::header(

@@ -15,7 +15,8 @@ use holdfast_api::{
         RequestBody, schema_of,
     },
 };
-use holdfast_columnar::sql::{Dialect, ErrorKind, Statement, Type, Value, statement::Control};
+use holdfast_sql::{Dialect, ErrorKind, Statement, Type, Value, statement::Control};
+use holdfast_text::{Charset, UTF_8};
 use http::{HeaderValue, Method, Response, header};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -87,7 +88,8 @@ pub struct ChangeReply {
     dead_code,
     reason = "it only describes the response, which is streamed"
 )]
-enum SqlAnswer {
+#[schemars(rename = "SqlAnswer")]
+enum SqlResponse {
     Rows {
         /// The result columns, each with a `name` and a `type`.
         columns: Vec<std::collections::BTreeMap<String, String>>,
@@ -100,7 +102,7 @@ enum SqlAnswer {
 const SQL_REPLY: table::Reply = table::Reply {
     status: 200,
     content: Content::Formats {
-        json: schema_of::<SqlAnswer>(),
+        json: schema_of::<SqlResponse>(),
         others: MEDIA_TYPES.split_at(1).1,
     },
     ..table::Reply::nothing(
@@ -124,7 +126,7 @@ pub(super) const QUERY: Operation = Operation {
     types: None,
     request: None,
     reply: SQL_REPLY,
-    refusals: READ_ERRORS,
+    errors: READ_ERRORS,
     run: |call| Box::pin(query(call)),
 };
 
@@ -144,7 +146,7 @@ pub(super) const SQL: Operation = Operation {
         limit: BodyLimit::Body,
         about: "The statements, as plain SQL or wrapped in JSON.",
     }),
-    refusals: WRITE_ERRORS,
+    errors: WRITE_ERRORS,
     types: None,
     reply: SQL_REPLY,
     run: |call| Box::pin(statements(call)),
@@ -211,19 +213,21 @@ async fn statements(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> 
     query.finish()?;
     let body = call.read_body().await?;
     session.key = key(&call, xxhash_rust::xxh3::xxh3_128(&body))?;
-    let request =
-        match str::from_utf8(&body).map(|text| text.trim_start_matches('\u{feff}').trim_start()) {
-            Ok(text) if text.starts_with('{') => decode(&body)?,
-            Ok(text) => SqlRequest {
-                sql: text.to_owned(),
-                parameters: Vec::new(),
-            },
-            Err(_) => return Err(Problem::bad_request("the SQL text is not valid UTF-8")),
-        };
+    let text = holdfast_text::decode(&body, Charset::Exact(UTF_8))
+        .map_err(|_| Problem::bad_request("the SQL text is not valid UTF-8"))?;
+    let text = text.trim_start();
+    let request = if text.starts_with('{') {
+        decode(text.as_bytes())?
+    } else {
+        SqlRequest {
+            sql: text.to_owned(),
+            parameters: Vec::new(),
+        }
+    };
     run(session, request, format).await.map_err(problem)
 }
 
-fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Value>)> {
+fn parameter(json: &RawValue) -> holdfast_sql::Result<(Type, Option<Value>)> {
     let (ty, value) = match json.get().as_bytes()[0] {
         b'n' => (Type::Text, Value::Null),
         b't' | b'f' => (Type::Bool, Type::Bool.read(json.get())?),
@@ -240,7 +244,7 @@ fn parameter(json: &RawValue) -> holdfast_columnar::sql::Result<(Type, Option<Va
 }
 
 /// Strips an enclosing `BEGIN` and `COMMIT`, but keeps the transaction modes.
-fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_columnar::sql::Result<()> {
+fn as_one_transaction(requests: &mut Vec<Request>) -> holdfast_sql::Result<()> {
     if let [first, between @ .., last] = &mut requests[..]
         && !between.is_empty()
         && let Some(&Statement::Control(Control::Begin(modes))) = first.statement()
@@ -273,7 +277,7 @@ async fn run(
     mut session: Session,
     request: SqlRequest,
     format: &str,
-) -> holdfast_columnar::sql::Result<Response<ReplyBody>> {
+) -> holdfast_sql::Result<Response<ReplyBody>> {
     let parameters: Vec<_> = request
         .parameters
         .iter()

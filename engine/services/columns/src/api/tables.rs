@@ -6,10 +6,8 @@ use crate::{
     catalog::user_tables,
 };
 use holdfast_api::{Consistency, HandlerResult, RequestContext, operations, table::Operation};
-use holdfast_columnar::{
-    Table,
-    sql::{Field, Name},
-};
+use holdfast_columnar::Table;
+use holdfast_sql::{Field, Name};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

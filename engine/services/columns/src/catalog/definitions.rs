@@ -1,6 +1,6 @@
 //! The definitions of the system tables, from `tables.txt`.
 
-use holdfast_columnar::sql::{Name, SqlType, Type, Value};
+use holdfast_sql::{Name, SqlType, Type, Value};
 use std::sync::LazyLock;
 
 /// The base of the OIDs of system views.
@@ -76,6 +76,6 @@ pub(super) fn listed() -> impl Iterator<Item = &'static SystemTable> {
 pub(super) type Row = Vec<(&'static str, Value)>;
 
 macro_rules! row {
-    ($($name:ident: $value:expr),* $(,)?) => { vec![$((stringify!($name), holdfast_columnar::sql::Value::from($value))),*] };
+    ($($name:ident: $value:expr),* $(,)?) => { vec![$((stringify!($name), holdfast_sql::Value::from($value))),*] };
 }
 pub(super) use row;

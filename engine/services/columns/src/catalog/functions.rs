@@ -1,12 +1,9 @@
 //! The SQL functions that read the catalogue or act on the session.
 
 use super::{StatementContext, postgres, qualified, relations::Relation};
-use holdfast_columnar::{
-    Temporary,
-    sql::{
-        ErrorKind, ExternalFunction, SqlType, Subtype, Type, Value, command::KeyKind, parse_name,
-        quote,
-    },
+use holdfast_columnar::Temporary;
+use holdfast_sql::{
+    ErrorKind, ExternalFunction, SqlType, Subtype, Type, Value, command::KeyKind, parse_name, quote,
 };
 use std::collections::BTreeMap;
 

@@ -18,19 +18,18 @@ use crate::{
     settings::Settings,
 };
 use holdfast_api::{Scope, auth::Identity};
-use holdfast_columnar::{
-    self as columnar, Temporary,
-    sql::{
-        self, Batch, Dialect, Environment, ErrorKind, ExternalFunction, Moment, Name, Planner,
-        Reservation, Result, Table, View, command::RelationKind,
-    },
+use holdfast_columnar as columnar;
+use holdfast_columnar::Temporary;
+use holdfast_sql::{
+    Batch, Dialect, Environment, ErrorKind, ExternalFunction, Moment, Name, Planner, Reservation,
+    Result, Table, View, command::RelationKind,
 };
 pub(crate) use relations::{MAX_CHECKS, MAX_KEYS};
 pub(crate) use sequences::{Sequences, UsedValues};
 use std::{
     cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, Mutex},
 };
 pub(crate) use system::column_ids;
 pub(crate) use views::{Fixed, Recorder, Sources, plan};
@@ -66,7 +65,11 @@ pub(crate) fn user_tables(
 
 /// Returns a name in SQL syntax, always with its schema.
 pub(crate) fn qualified(name: &Name) -> String {
-    format!("{}.{}", sql::quote(&name.schema), sql::quote(&name.table))
+    format!(
+        "{}.{}",
+        holdfast_sql::quote(&name.schema),
+        holdfast_sql::quote(&name.table)
+    )
 }
 
 /// The relations that a client can see, and how it names them.
@@ -132,17 +135,6 @@ impl Names {
     }
 }
 
-/// Something that a statement needs and that only its session can fetch.
-#[derive(Clone, Copy)]
-pub(crate) enum Dependency {
-    /// The table of another service, by its index in the node's list.
-    Table(usize),
-    /// Whether all nodes support [`columnar::Details`].
-    Upgrade,
-    /// Whether all nodes read the scale of a `numeric`.
-    Scales,
-}
-
 /// A call of `set_config`: the name, the value, and whether it is local to the transaction.
 pub(crate) type ConfigCall = (String, String, bool);
 
@@ -169,11 +161,10 @@ pub(crate) struct StatementState {
     /// Whether the statement has a call of `set_config`, and the calls that have run.
     pub sets_config: Cell<bool>,
     pub config_calls: Arc<Mutex<Vec<ConfigCall>>>,
-    pub missing: Cell<Option<Dependency>>,
+    /// The table of another service that the session must load, by its index in the node's list.
+    pub missing: Cell<Option<usize>>,
     /// The loaded tables of other services.
     own: BTreeMap<usize, Table>,
-    is_upgraded: Option<bool>,
-    stores_scales: Option<bool>,
 }
 
 impl StatementContext {
@@ -199,50 +190,14 @@ impl StatementContext {
         destination.map_or(Ok(found), |destination| self.stored(destination))
     }
 
-    /// Returns whether all nodes can read a definition with details.
-    pub fn is_upgraded(&self) -> Result<bool> {
-        let has_details = || {
-            self.all.tables().any(|(name, table)| {
-                !table.schema().details.is_empty() && !self.names.is_temporary(name)
-            })
-        };
-        self.state
-            .is_upgraded
-            .or_else(|| has_details().then_some(true))
-            .ok_or_else(|| self.request_dependency(Dependency::Upgrade))
-    }
-
-    /// Returns whether a `numeric` without a precision may be stored with its scale. Earlier members would misread it.
-    pub fn stores_scales(&self) -> Result<bool> {
-        let is_known = self.columns.stores_scales.load(Ordering::Relaxed);
-        (is_known.then_some(true))
-            .or(self.state.stores_scales)
-            .ok_or_else(|| self.request_dependency(Dependency::Scales))
-    }
-
-    /// Ends the attempt, so that the session can fetch something and try again.
-    fn request_dependency(&self, dependency: Dependency) -> sql::Error {
+    /// Ends the attempt, so that the session can load a table of another service and try again.
+    fn request_dependency(&self, dependency: usize) -> holdfast_sql::Error {
         self.state.missing.set(Some(dependency));
         ErrorKind::Unavailable.because("the statement needs data that has not been loaded yet")
     }
 
-    pub async fn fetch(&mut self, dependency: Dependency, memory: &mut Reservation) -> Result<()> {
+    pub async fn fetch(&mut self, dependency: usize, memory: &mut Reservation) -> Result<()> {
         let columns = self.columns.clone();
-        let dependency = match dependency {
-            Dependency::Table(index) => index,
-            Dependency::Upgrade => {
-                self.state.is_upgraded = Some(columns.is_upgraded().await);
-                return Ok(());
-            }
-            Dependency::Scales => {
-                let is_supported = columns.supports(sql::DECIMAL_SCALES_SINCE).await;
-                columns
-                    .stores_scales
-                    .fetch_or(is_supported, Ordering::Relaxed);
-                self.state.stores_scales = Some(is_supported);
-                return Ok(());
-            }
-        };
         let own = &columns.own[dependency];
         let mut batches = Vec::new();
         let mut last = None;
@@ -302,7 +257,7 @@ impl StatementContext {
     }
 }
 
-impl sql::Catalog for StatementContext {
+impl holdfast_sql::Catalog for StatementContext {
     fn table(&self, name: &Name, moment: Option<Moment>) -> Result<Table> {
         let Some(full) = self.system_name(name).filter(|_| moment.is_none()) else {
             let (name, table) = self.storage(name)?;
@@ -326,7 +281,7 @@ impl sql::Catalog for StatementContext {
                 .own
                 .get(&at)
                 .cloned()
-                .ok_or_else(|| self.request_dependency(Dependency::Table(at))),
+                .ok_or_else(|| self.request_dependency(at)),
             None => system::table(self, &full)
                 .ok_or_else(|| ErrorKind::NoTable.because(format!("table {name} does not exist"))),
         }
@@ -350,7 +305,7 @@ impl sql::Catalog for StatementContext {
             .details
             .keys
             .iter()
-            .find(|key| key.kind == sql::command::KeyKind::Primary);
+            .find(|key| key.kind == holdfast_sql::command::KeyKind::Primary);
         key.map(|key| schema.column_indexes(&key.columns))
             .unwrap_or_default()
     }

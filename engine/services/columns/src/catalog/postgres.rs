@@ -7,13 +7,11 @@ use super::{
     relations::Relation,
 };
 use crate::postgres::binary;
-use holdfast_columnar::{
-    UniqueKey,
-    sql::{
-        SqlType, Subtype, Type,
-        command::{Identity, KeyKind, RelationKind},
-        keywords, quote,
-    },
+use holdfast_columnar::UniqueKey;
+use holdfast_sql::{
+    SqlType, Subtype, Type,
+    command::{Identity, KeyKind, RelationKind},
+    keywords, quote,
 };
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -1,10 +1,9 @@
 //! Users' relations and their OIDs, as the system tables list them.
 
 use super::{StatementContext, user_relations};
-use holdfast_columnar::{
-    self as columnar, Column, Details, Schema, UniqueKey,
-    sql::{Name, command::RelationKind},
-};
+use holdfast_columnar as columnar;
+use holdfast_columnar::{Column, Details, Schema, UniqueKey};
+use holdfast_sql::{Name, command::RelationKind};
 
 /// The base of the OIDs of users' relations, and of the keys, checks and rules of those.
 const FIRST_OID: i64 = 16_384;

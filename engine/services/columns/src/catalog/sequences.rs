@@ -2,10 +2,8 @@
 
 use super::Names;
 use crate::access::WRITES;
-use holdfast_columnar::{
-    Sequence,
-    sql::{ErrorKind, Field, Name, Result, Table, Type, parse_name},
-};
+use holdfast_columnar::Sequence;
+use holdfast_sql::{ErrorKind, Field, Name, Result, Table, Type, parse_name};
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard},
@@ -44,7 +42,7 @@ pub(super) fn table(name: &Name, sequence: Sequence) -> Table {
     )
 }
 
-fn unused() -> holdfast_columnar::sql::Error {
+fn unused() -> holdfast_sql::Error {
     ErrorKind::Invalid.because("nextval has not been called for this sequence in this session")
 }
 
@@ -123,7 +121,8 @@ impl Sequences {
 
     pub(super) fn set(&self, name: &str, value: i64, is_called: bool) -> Result<i64> {
         self.change(name, |sequence| {
-            (sequence.last, sequence.is_called) = (value, is_called);
+            sequence.last = value;
+            sequence.is_called = is_called;
             Some(())
         })
     }

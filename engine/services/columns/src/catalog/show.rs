@@ -2,8 +2,8 @@
 
 use super::{SERVICE_SCHEMA, StatementContext, user_relations};
 use crate::clickhouse::types::type_name;
-use holdfast_columnar::sql::{
-    self, Dialect, ErrorKind, Field, Name, Result, SqlType, Statement, Table, Type, Value,
+use holdfast_sql::{
+    Dialect, ErrorKind, Field, Name, Result, SqlType, Statement, Table, Type, Value,
     command::RelationKind,
 };
 
@@ -82,7 +82,7 @@ impl StatementContext {
                         })
                         .collect(),
                     Err(_) => {
-                        let table = sql::Catalog::table(self, name, None)?;
+                        let table = holdfast_sql::Catalog::table(self, name, None)?;
                         let column = |(at, field): (usize, &Field)| {
                             (field.clone(), field.ty.with(table.rows.subtype(at)), None)
                         };

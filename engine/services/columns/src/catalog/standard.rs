@@ -5,12 +5,10 @@ use super::{
     definitions::{Row, row},
     relations::Relation,
 };
-use holdfast_columnar::{
-    Column,
-    sql::{
-        SqlType, Subtype, Type,
-        command::{Identity, KeyKind, RelationKind},
-    },
+use holdfast_columnar::Column;
+use holdfast_sql::{
+    SqlType, Subtype, Type,
+    command::{Identity, KeyKind, RelationKind},
 };
 
 fn yes_or_no(is_so: bool) -> &'static str {

@@ -8,9 +8,7 @@ use super::{
     standard, user_tables,
 };
 use crate::clickhouse::types::type_name;
-use holdfast_columnar::sql::{
-    Field, Name, SqlType, Table, Value, command::RelationKind, time::Interval,
-};
+use holdfast_sql::{Field, Name, SqlType, Table, Value, command::RelationKind, time::Interval};
 
 pub(super) fn table(context: &StatementContext, name: &Name) -> Option<Table> {
     let definition = TABLES.iter().find(|table| table.name == *name)?;

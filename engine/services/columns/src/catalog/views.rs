@@ -2,12 +2,11 @@
 
 use super::StatementContext;
 use crate::{access::READS, clickhouse::replacing::current_rows};
-use holdfast_columnar::{
-    self as columnar, Column, Schema, Source, ViewDefinition,
-    sql::{
-        Catalog, Command, Dialect, Environment, Error, ErrorKind, ExternalFunction, Moment, Name,
-        Planner, Query, Result, Statement, Table, View, command::RelationKind, parse_in, quote,
-    },
+use holdfast_columnar as columnar;
+use holdfast_columnar::{Column, Schema, Source, ViewDefinition};
+use holdfast_sql::{
+    Catalog, Command, Dialect, Environment, Error, ErrorKind, ExternalFunction, Moment, Name,
+    Planner, Query, Result, Statement, Table, View, command::RelationKind, parse_in, quote,
 };
 use std::cell::RefCell;
 

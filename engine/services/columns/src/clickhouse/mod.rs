@@ -19,19 +19,15 @@ use crate::{
 };
 use holdfast_api::{
     Dispatcher, Handler, Query, ReplyBody, percent_decode,
-    table::{self, Access, Call, Effect, Head, Operation, Path, Service},
+    table::{self, Access, Call, Effect, Head, Operation, Path, Routes},
 };
-use holdfast_columnar::{
-    Key,
-    sql::{Command, Dialect, Error, ErrorKind, Result, Statement},
-};
+use holdfast_columnar::Key;
 use holdfast_host::BoxFuture;
+use holdfast_sql::{Command, Dialect, Error, ErrorKind, Result, Statement};
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use request_settings::RequestSettings;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
-
-pub use crate::compat::clickhouse_aliases::*;
 
 /// The maximum size of the SQL in a request body. The data of an insert follows it.
 const MAX_SQL_BYTES: usize = 16 << 20;
@@ -49,7 +45,7 @@ const fn operation(method: Method, id: &'static str, access: Access, run: table:
         types: None,
         request: None,
         reply: table::Reply::nothing(""),
-        refusals: &[],
+        errors: &[],
         run,
     }
 }
@@ -68,7 +64,7 @@ const POST: Operation = operation(
 );
 
 /// The routes of the ClickHouse listener. Its dispatcher needs the node's [`Columns`] among its parts.
-pub static SERVICE: Service = Service {
+pub static SERVICE: Routes = Routes {
     name: "clickhouse",
     foreign: &[
         Path {
@@ -84,7 +80,7 @@ pub static SERVICE: Service = Service {
             operations: &[PING],
         },
     ],
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 /// The request handler of the ClickHouse listener. It wraps a dispatcher for [`SERVICE`].

@@ -2,12 +2,10 @@
 
 use super::types::type_name;
 use crate::{output::encode::Encode, postgres::binary::exactly};
-use holdfast_columnar::{
-    Batches,
-    sql::{
-        Array, Batch, Budget, Builder, Error, ErrorKind, Field, Reservation, Result, SqlType,
-        Subtype, Type, Value, excerpt, list, quote,
-    },
+use holdfast_columnar::Batches;
+use holdfast_sql::{
+    Array, Batch, Budget, Builder, Error, ErrorKind, Field, Reservation, Result, SqlType, Subtype,
+    Type, Value, excerpt, list, quote,
 };
 use std::io::BufRead;
 

@@ -2,12 +2,10 @@
 //! replaces the others. Rows are deleted only by a row of their own partition. `FINAL` also hides those of other partitions.
 
 use crate::catalog::{Fixed, StatementContext};
-use holdfast_columnar::{
-    Schema,
-    sql::{
-        Command, Dialect, Environment, Name, Planner, Query, Result, Statement, Table, View,
-        parse_in, quote,
-    },
+use holdfast_columnar::Schema;
+use holdfast_sql::{
+    Command, Dialect, Environment, Name, Planner, Query, Result, Statement, Table, View, parse_in,
+    quote,
 };
 
 /// The rows that can replace each other, besides having the same sort key.

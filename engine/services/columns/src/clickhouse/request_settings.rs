@@ -2,7 +2,7 @@
 
 use super::settings::{check_no_effect, normalized};
 use crate::{session::Session, settings::WORKERS};
-use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
+use holdfast_sql::{ErrorKind, Result, excerpt};
 use std::collections::BTreeMap;
 
 /// Boolean settings that the planner implements. All are off by default.

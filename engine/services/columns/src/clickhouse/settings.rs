@@ -1,7 +1,7 @@
 //! ClickHouse's settings, from the URL or a `SETTINGS` clause. Each is implemented, listed here, or rejected.
 
 use crate::settings::is_listed;
-use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
+use holdfast_sql::{ErrorKind, Result, excerpt};
 
 /// Settings that cannot change the result of a statement that succeeds.
 const NO_EFFECT: [&str; 5] = [

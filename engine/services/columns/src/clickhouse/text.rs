@@ -1,6 +1,6 @@
 //! Preprocesses ClickHouse SQL before it is parsed.
 
-use holdfast_columnar::sql::{ErrorKind, Result};
+use holdfast_sql::{ErrorKind, Result};
 use std::collections::BTreeMap;
 
 /// Returns the offset after the quoted string or comment that starts at `at`, or `None` if none starts there.
@@ -44,7 +44,8 @@ pub(super) fn end_of_insert(sql: &[u8]) -> Option<(usize, usize)> {
         if words == 0 && !is("insert") || depth == 0 && (is("values") || is("select")) {
             return None;
         }
-        (at, words) = (at + length, words + 1);
+        at += length;
+        words += 1;
         if follows_format {
             let spaces = sql[at..]
                 .iter()

@@ -1,6 +1,6 @@
 //! ClickHouse's names of column types.
 
-use holdfast_columnar::sql::{Field, SqlType, Subtype, Type};
+use holdfast_sql::{Field, SqlType, Subtype, Type};
 
 /// Returns the ClickHouse name of a column's type.
 pub(crate) fn type_name(field: &Field, ty: SqlType) -> String {

@@ -1,6 +1,6 @@
 //! Parses numbers and dates in human-written formats.
 
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     ErrorKind, Result, SessionZone, Type, Value, excerpt,
     time::{self, DAY, SECOND, Written},
 };

@@ -10,14 +10,13 @@ use super::{
     separated::Separated,
     table_error,
 };
-use holdfast_columnar::sql::{ErrorKind, Result};
-use holdfast_tabular::{Mark, Options, Window};
+use holdfast_sql::{ErrorKind, Result};
+use holdfast_tabular::{Mark, Options, is_missing};
+use holdfast_text::Window;
 use std::{
     borrow::Cow,
     io::{BufReader, Read},
 };
-
-pub use holdfast_tabular::is_missing as is_blank;
 
 /// The size of the prefix used to detect the layout. It fits a row of 100,000 numbers.
 const BEGIN_BYTES: usize = 4 << 20;
@@ -69,7 +68,7 @@ fn plain(file: Box<dyn Read>) -> Result<Window<'static>> {
 /// Returns whether a cell looks like a value rather than a column name.
 fn is_value(text: &str) -> bool {
     TypeInference::is_data(text)
-        || is_blank(text)
+        || is_missing(text)
         || text.parse::<f64>().is_ok()
         || ["true", "false"]
             .iter()
@@ -123,7 +122,7 @@ fn is_header([first, second]: &[Vec<String>; 2], expected: &[String]) -> Option<
         return Some(true);
     }
     let is_above_value = |(name, below): (&str, &String)| !is_value(name) && is_value(below.trim());
-    let has_values = names().any(|name| !is_blank(name) && is_value(name));
+    let has_values = names().any(|name| !is_missing(name) && is_value(name));
     let is_row = names().all(is_value)
         || has_values && !second.is_empty() && !names().zip(second).any(is_above_value);
     (is_row || is_expected("column_1")).then_some(false)
@@ -179,7 +178,8 @@ impl TextRows {
         }
         // Spaces around cells in the first row indicate padding. Otherwise, spaces are part of the values.
         records.keeps_spaces = top[0].iter().all(|cell| cell.trim() == cell);
-        (records.header, records.keeps_empty_rows) = (header, true);
+        records.header = header;
+        records.keeps_empty_rows = true;
         let records = Box::new(records);
         let record = Record::default();
         Ok(TextRows {

@@ -5,7 +5,7 @@ use super::{
     cells::{Reading, moment},
     records::{Cell, Record},
 };
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Type, excerpt,
     time::{DAY, read_time},
 };
@@ -287,7 +287,7 @@ impl TypeInference {
             _ => (lenient(Mark::Point, None), None),
         };
         // If the user allows invalid rows, use the type of the majority.
-        let is_tolerated = first.mismatches * 2 < self.values && import.on_error != OnError::Refuse;
+        let is_tolerated = first.mismatches * 2 < self.values && import.on_error != OnError::Reject;
         match (self.known, &first.first_mismatch) {
             (Some(ty), _) => (ty, reading, doubt),
             (None, Some((line, text))) if !is_tolerated => {

@@ -5,8 +5,9 @@ use super::{
     records::{Cell, Record, Records},
     table_error,
 };
-use holdfast_columnar::sql::{ErrorKind, Result, excerpt};
-use holdfast_tabular::{MAX_ROW_BYTES, Window};
+use holdfast_sql::{ErrorKind, Result, excerpt};
+use holdfast_tabular::MAX_ROW_BYTES;
+use holdfast_text::Window;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, fmt, io::BufRead};

@@ -12,8 +12,9 @@ use super::{
     table_error,
 };
 use crate::job::Job;
-use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Field, Result, Value, quote};
-use holdfast_tabular::{Mark, UTF_8, Window};
+use holdfast_sql::{Dialect, Error, ErrorKind, Field, Result, Value, quote};
+use holdfast_tabular::Mark;
+use holdfast_text::{Charset, UTF_8, Window};
 
 /// The number of rows sampled to detect a header.
 const SAMPLE: usize = 50;
@@ -46,8 +47,8 @@ pub(super) fn open<'a>(
             )));
         }
     };
-    if window.has_windows_1252() {
-        report.note("the file is not valid UTF-8 and is read as Windows-1252; to override, set an encoding such as encoding=windows-1250".into());
+    if let Some(encoding) = window.guessed_encoding() {
+        report.note(format!("the file is not valid UTF-8 and is read as {}; to override, set an encoding such as encoding=windows-1250", encoding.name()));
     }
     if matches!(layout, Layout::Json) && import.table.decimal == Some(Mark::Comma) {
         import
@@ -215,7 +216,7 @@ fn strict<'a>(input: &Input, reopen: Reopen<'a, '_>, targets: Targets) -> Result
             .enumerate()
             .map(column)
             .collect::<Result<_>>()?,
-        on_error: OnError::Refuse,
+        on_error: OnError::Reject,
         zone: input.zone.clone(),
     })
 }
@@ -253,7 +254,7 @@ impl Layout {
 }
 
 pub(super) fn window_of(text: &str) -> Window<'_> {
-    Window::open(text.as_bytes(), Some(UTF_8)).expect("a string is UTF-8")
+    Window::open(text.as_bytes(), Charset::Exact(UTF_8)).expect("a string is UTF-8")
 }
 
 /// Parses the first rows with this delimiter.
@@ -387,7 +388,7 @@ fn infer_columns(
             |targets| {
                 Some(
                     find_target(targets, name)
-                        .map_or(holdfast_columnar::sql::Type::Text, |at| targets[at].0.ty),
+                        .map_or(holdfast_sql::Type::Text, |at| targets[at].0.ty),
                 )
             },
         )
@@ -423,8 +424,7 @@ fn infer_columns(
 /// Finds the columns of a `COPY` option among those that are copied.
 fn cell_indexes(names: &[String], columns: &[String]) -> Result<Vec<usize>> {
     let index = |column: &String| {
-        let found =
-            holdfast_columnar::sql::statement::find_name(names.iter().map(String::as_str), column);
+        let found = holdfast_sql::statement::find_name(names.iter().map(String::as_str), column);
         found.ok_or_else(|| {
             ErrorKind::NoColumn.because(format!(
                 "column {} of FORCE_NULL or FORCE_NOT_NULL is not copied",

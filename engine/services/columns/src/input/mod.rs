@@ -11,15 +11,14 @@ mod separated;
 
 use crate::{clickhouse::native, job::Job, postgres::binary, spool::Spool};
 use holdfast_api::Problem;
-use holdfast_columnar::{
-    self as columnar, Batches, Exchange,
-    sql::{
-        Array, Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, cast,
-        quote,
-        statement::{CopyOptions, ForcedNulls},
-    },
+use holdfast_columnar as columnar;
+use holdfast_columnar::{Batches, Exchange};
+use holdfast_sql::{
+    Array, Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, cast, quote,
+    statement::{CopyOptions, ForcedNulls},
 };
-use holdfast_tabular::{Options, Window};
+use holdfast_tabular::Options;
+use holdfast_text::{Charset, UTF_8, Window};
 pub(crate) use packing::unpacked;
 use records::{Converter, Records};
 use schemars::JsonSchema;
@@ -37,7 +36,8 @@ const MAX_NOTES: usize = 20;
 pub enum OnError {
     /// Rejects the whole file.
     #[default]
-    Refuse,
+    #[serde(rename = "refuse")]
+    Reject,
     /// Skips the row.
     Skip,
     /// Sets the invalid value to null. Skips the row if it is still invalid.
@@ -319,9 +319,7 @@ impl Input {
                 let reopen = || match &self.import {
                     Some(import) => holdfast_tabular::decode(reader(), import.table.encoding)
                         .map_err(table_error),
-                    None => {
-                        Window::open(reader(), Some(holdfast_tabular::UTF_8)).map_err(table_error)
-                    }
+                    None => Window::open(reader(), Charset::Exact(UTF_8)).map_err(table_error),
                 };
                 let mut converter = layout::open(self, &reopen, targets, job, report)?;
                 for column in &mut converter.columns {

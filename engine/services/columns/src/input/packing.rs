@@ -2,7 +2,7 @@
 
 use super::{READ_BYTES, table_error};
 use crate::{job::Job, spool::Spool};
-use holdfast_columnar::sql::{ErrorKind, Result};
+use holdfast_sql::{ErrorKind, Result};
 use holdfast_tabular::Options;
 use std::io::{self, BufRead, BufReader, Read};
 

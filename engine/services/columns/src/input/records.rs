@@ -1,7 +1,7 @@
 //! Text records, and their conversion to the column types of a table.
 
 use super::{BoxedRecords, LINE, OnError, Report, cells::Reading};
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, quote,
 };
 use std::ops::Range;
@@ -34,7 +34,8 @@ pub(super) struct Record {
 
 impl Record {
     pub fn clear(&mut self, line: u64) {
-        (self.line, self.fault) = (line, None);
+        self.line = line;
+        self.fault = None;
         self.text.clear();
         self.cells.clear();
     }
@@ -186,7 +187,7 @@ impl Converter<'_> {
         while rows < BATCH.0 && bytes < BATCH.1 && self.records.next(&mut record)? {
             match self.row(&record, &mut values, report) {
                 Ok(()) => {}
-                Err(error) if self.on_error == OnError::Refuse => return Err(error),
+                Err(error) if self.on_error == OnError::Reject => return Err(error),
                 Err(error) => {
                     report.skipped += 1;
                     report.note(format!("{error}; row skipped"));
@@ -201,7 +202,8 @@ impl Converter<'_> {
                     }
                 }
             }
-            (rows, bytes) = (rows + 1, bytes + record.text.len() + 8 * values.len());
+            rows += 1;
+            bytes += record.text.len() + 8 * values.len();
         }
         Ok((rows > 0).then(|| Batch {
             rows,

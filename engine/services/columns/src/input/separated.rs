@@ -4,8 +4,9 @@ use super::{
     records::{Cell, Record, Records},
     table_error,
 };
-use holdfast_columnar::sql::{Dialect, Result};
-use holdfast_tabular::{Form, Reader, Splitter, Window};
+use holdfast_sql::{Dialect, Result};
+use holdfast_tabular::{Form, Reader, Splitter};
+use holdfast_text::Window;
 
 #[derive(Clone, Debug)]
 pub(super) struct Syntax {

@@ -1,6 +1,6 @@
 //! The interface that each output format implements.
 
-use holdfast_columnar::sql::{Batch, Result};
+use holdfast_sql::{Batch, Result};
 
 /// A streaming encoder for a query result.
 pub(crate) trait Encode: Send {

@@ -2,7 +2,7 @@
 
 use super::{ValueStyle, encode::Encode};
 use crate::clickhouse::types::type_name;
-use holdfast_columnar::sql::{Array, Batch, Field, Result, SqlType, Type};
+use holdfast_sql::{Array, Batch, Field, Result, SqlType, Type};
 use serde_json::json;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,12 +8,9 @@ mod text;
 
 use crate::clickhouse::{native::NativeWriter, types::type_name};
 use encode::Encode;
-use holdfast_columnar::{
-    Exchange, Exporter,
-    sql::{
-        Batch, Builder, Dialect, Error, Field, Result, SessionZone, SqlType, Subtype, Type, Value,
-        list,
-    },
+use holdfast_columnar::{Exchange, Exporter};
+use holdfast_sql::{
+    Batch, Builder, Dialect, Error, Field, Result, SessionZone, SqlType, Subtype, Type, Value, list,
 };
 use spreadsheet::Spreadsheet;
 pub(crate) use text::{Separated, ValueStyle};
@@ -232,7 +229,7 @@ pub(crate) fn encoder(
         _ if bare == "table" || bare.starts_with("pretty") => {
             (with_scales(Box::new(table::Table::new(fields))), TEXT)
         }
-        _ if is_ours => return Err(holdfast_columnar::sql::ErrorKind::Unsupported.because(
+        _ if is_ours => return Err(holdfast_sql::ErrorKind::Unsupported.because(
             format!(
                 "unknown format {format} (available: table, json, jsonl, csv, tsv, spreadsheet, arrow, parquet)"
             ),

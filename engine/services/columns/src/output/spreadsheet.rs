@@ -1,7 +1,7 @@
 //! CSV for spreadsheets: marked as UTF-8, and with an apostrophe before text that would become a formula.
 
 use super::{ValueStyle, encode::Encode};
-use holdfast_columnar::sql::{Array, Batch, Field, Result};
+use holdfast_sql::{Array, Batch, Field, Result};
 use holdfast_tabular::{Quoting, write_cell};
 
 pub(super) struct Spreadsheet {

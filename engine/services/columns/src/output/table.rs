@@ -1,7 +1,7 @@
 //! Rows as a human-readable table.
 
 use super::encode::Encode;
-use holdfast_columnar::sql::{Batch, Field, Result};
+use holdfast_sql::{Batch, Field, Result};
 use unicode_width::UnicodeWidthStr;
 
 /// The number of leading rows that determine the column widths.

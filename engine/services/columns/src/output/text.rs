@@ -1,7 +1,7 @@
 //! Text formatting of values and of delimited lines.
 
 use super::encode::Encode;
-use holdfast_columnar::sql::{Array, Batch, Field, Result, Type, Value};
+use holdfast_sql::{Array, Batch, Field, Result, Type, Value};
 use holdfast_tabular::{Quoting, write_cell};
 
 /// The convention for formatting values.

@@ -1,12 +1,10 @@
 //! Values in PostgreSQL's binary format.
 
 use super::wire::{Fields, utf8};
-use holdfast_columnar::{
-    Batches,
-    sql::{
-        Batch, Error, ErrorKind, Field, Result, SqlType, Subtype, Type, Value, list, quote,
-        time::{DAY, Interval},
-    },
+use holdfast_columnar::Batches;
+use holdfast_sql::{
+    Batch, Error, ErrorKind, Field, Result, SqlType, Subtype, Type, Value, list, quote,
+    time::{DAY, Interval},
 };
 use std::io::{BufRead, Read};
 

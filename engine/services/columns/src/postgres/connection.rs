@@ -14,11 +14,11 @@ use crate::{
     spool::Spool,
 };
 use holdfast_api::telemetry::Served;
-use holdfast_columnar::sql::{
+use holdfast_host::race::{First, first};
+use holdfast_sql::{
     Command, Error, ErrorKind, SessionZone, Statement,
     statement::{Control, CopyOptions},
 };
-use holdfast_host::race::{First, first};
 use http::HeaderMap;
 use std::{
     collections::BTreeMap,
@@ -211,7 +211,7 @@ impl Connection {
     }
 
     pub async fn parse(&mut self, text: &str) -> Result<Vec<Request>, Error> {
-        self.text_bytes = holdfast_columnar::statement_bytes(text);
+        self.text_bytes = holdfast_columnar::statement_memory::statement_bytes(text);
         self.session.reset_memory();
         self.session.parse(text.to_owned()).await
     }

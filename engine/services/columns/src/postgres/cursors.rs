@@ -8,7 +8,7 @@ use crate::{
     response::{Header, ResultStream},
     session::{Reply, Request},
 };
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Array, Command, Condition, Error, ErrorKind, SqlType, Statement, Type, cast,
     command::ConnectionCommand, statement::Select,
 };

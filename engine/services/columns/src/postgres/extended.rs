@@ -8,7 +8,7 @@ use super::{
     wire::{Fields, utf8},
 };
 use crate::session::Request;
-use holdfast_columnar::sql::{Condition, ErrorKind, Result, SessionZone, SqlType, Type, Value};
+use holdfast_sql::{Condition, ErrorKind, Result, SessionZone, SqlType, Type, Value};
 use std::sync::Arc;
 
 /// The maximum number of prepared statements, and of portals, in a session.

@@ -13,14 +13,12 @@ use crate::{Columns, error::error_of, session::Session, settings::REPORTED};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use connection::Connection;
 use holdfast_api::Acceptor;
-use holdfast_columnar::sql::{Dialect, Error, ErrorKind, Result};
 use holdfast_host::{BoxFuture, Listener, Stream, race::first};
+use holdfast_sql::{Dialect, Error, ErrorKind, Result};
 use http::{HeaderMap, HeaderValue, header};
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, watch};
 use wire::{Fields, Wire};
-
-pub use crate::compat::postgres_aliases::*;
 
 /// The request codes that replace the protocol version in the first message.
 const CANCEL: i32 = 80_877_102;

@@ -4,7 +4,7 @@ use crate::{
     response::{Header, ResultStream},
     session::Request,
 };
-use holdfast_columnar::sql::{Condition, Error, ErrorKind, Type, Value};
+use holdfast_sql::{Condition, Error, ErrorKind, Type, Value};
 use std::sync::Arc;
 
 #[derive(Default)]

@@ -8,7 +8,7 @@ use crate::{
     output::{Separated, ValueStyle, encode::Encode},
     response::{Header, ResultStream},
 };
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Batch, Error, ErrorKind, Field, Result, SessionZone, SqlType, Type, cast,
     statement::CopyOptions,
 };

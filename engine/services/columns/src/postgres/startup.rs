@@ -1,7 +1,7 @@
 //! The parameters of the startup message.
 
 use crate::{session::Session, settings::REPORTED};
-use holdfast_columnar::sql::{Error, Result};
+use holdfast_sql::{Error, Result};
 
 /// Applies each parameter, or rejects the connection.
 pub(super) fn apply(session: &mut Session, parameters: &[(&str, &str)]) -> Result<()> {

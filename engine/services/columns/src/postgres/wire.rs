@@ -2,8 +2,8 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 use holdfast_api::Acceptor;
-use holdfast_columnar::sql::{Error, ErrorKind, Result};
 use holdfast_host::Stream;
+use holdfast_sql::{Error, ErrorKind, Result};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

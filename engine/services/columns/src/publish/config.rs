@@ -1,8 +1,8 @@
 //! The `[publish]` section of the configuration.
 
-use holdfast_api::units;
-use holdfast_columnar::sql::{Name, parse_name};
+use holdfast_api::ConfigError;
 use holdfast_objects::S3Url;
+use holdfast_sql::{Name, parse_name};
 use serde::{Deserialize, Deserializer};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,14 +16,13 @@ pub(super) const FEEDS: &str = "holdfast";
 /// `[publish]`. Continuous publishing to Delta Lake, which the leader performs. Must be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PublishSection {
     /// `s3://BUCKET/PREFIX`, or a directory that all members share. Each table is published in `SCHEMA/TABLE` below it.
     pub directory: Option<PathBuf>,
     /// The tables, such as `["sales", "holdfast.ledger_transfers"]`.
     pub tables: Vec<String>,
     /// The time between two checks for changes.
-    #[serde(deserialize_with = "units::duration")]
+    #[serde(deserialize_with = "holdfast_units::duration")]
     pub interval: Duration,
     /// The time after which published rows are deleted from the cluster, by table, such as `{ events = "30d" }`.
     #[serde(deserialize_with = "durations")]
@@ -32,7 +31,7 @@ pub struct PublishSection {
 
 fn durations<'de, D: Deserializer<'de>>(de: D) -> Result<BTreeMap<String, Duration>, D::Error> {
     #[derive(Deserialize)]
-    struct Age(#[serde(deserialize_with = "units::duration")] Duration);
+    struct Age(#[serde(deserialize_with = "holdfast_units::duration")] Duration);
 
     let ages = BTreeMap::<String, Age>::deserialize(de)?;
     Ok(ages.into_iter().map(|(name, age)| (name, age.0)).collect())
@@ -64,20 +63,25 @@ impl PublishSection {
     }
 
     /// Returns the first error, naming its key. `feeds` are the tables of other services that can be published.
-    pub(super) fn validation_error(&self, feeds: &[&str]) -> Option<String> {
+    pub(super) fn validate(&self, feeds: &[&str]) -> Result<(), ConfigError> {
         let Some(directory) = &self.directory else {
+            if *self == PublishSection::default() {
+                return Ok(());
+            }
             let message =
                 "publish.directory must be set for the other keys of [publish] to have an effect";
-            return (*self != PublishSection::default()).then(|| message.to_owned());
+            return Err(ConfigError::new(message));
         };
         if let Err(error) = S3Url::parse(directory) {
-            return Some(format!("publish.directory: {error}"));
+            return Err(ConfigError::new(format!("publish.directory: {error}")));
         }
         if directory.as_os_str().is_empty() || self.tables.is_empty() {
-            return Some("publish.directory and publish.tables must not be empty".to_owned());
+            return Err(ConfigError::new(
+                "publish.directory and publish.tables must not be empty",
+            ));
         }
         if self.interval < Duration::from_secs(1) {
-            return Some("publish.interval must be at least 1s".to_owned());
+            return Err(ConfigError::new("publish.interval must be at least 1s"));
         }
 
         let mut names = BTreeSet::new();
@@ -96,7 +100,9 @@ impl PublishSection {
                     continue;
                 }
             };
-            return Some(format!("publish.tables: `{text}` {problem}"));
+            return Err(ConfigError::new(format!(
+                "publish.tables: `{text}` {problem}"
+            )));
         }
         for text in self.keep_local.keys() {
             let problem = match table_name(text) {
@@ -104,8 +110,10 @@ impl PublishSection {
                 Some(name) if names.remove(&name) => continue,
                 _ => "is not in publish.tables, or has two rules",
             };
-            return Some(format!("publish.keep_local: `{text}` {problem}"));
+            return Err(ConfigError::new(format!(
+                "publish.keep_local: `{text}` {problem}"
+            )));
         }
-        None
+        Ok(())
     }
 }

@@ -8,11 +8,9 @@ use super::{
 };
 use crate::error::error_of;
 use holdfast_api::Problem;
-use holdfast_columnar::{
-    Exchange, Exporter,
-    sql::{Batch, Field, Value},
-};
+use holdfast_columnar::{Exchange, Exporter};
 use holdfast_host::BoxFuture;
+use holdfast_sql::{Batch, Field, Value};
 use std::{ops::Range, time::Duration};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -28,7 +26,6 @@ pub type FeedPage = BoxFuture<'static, std::result::Result<(Vec<Row>, String), P
 
 /// The ways in which the rows of a feed change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Changes {
     /// Rows are only added at the end, so each is read once. The service may discard old ones.
     Appended,

@@ -1,8 +1,8 @@
 //! Reads and appends to a Delta log. See `PUBLISHING.md` for what the publisher records in it.
 
-use super::{Mutant, PublishError, Publisher, Result, StepMutant, checkpoint};
-use holdfast_columnar::sql::{self, ErrorKind};
+use super::{PublishError, Publisher, Result, checkpoint};
 use holdfast_planted::planted;
+use holdfast_sql::ErrorKind;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, io, ops::Range};
 
@@ -263,7 +263,7 @@ impl Log {
             actions.push(json!({"protocol": protocol}));
             let id = u128::from_str_radix(new_id, 16).expect("hexadecimal digits");
             metadata = json!({
-                "id": sql::Value::uuid(id.to_be_bytes()).text(), "format": {"provider": "parquet", "options": {}},
+                "id": holdfast_sql::Value::uuid(id.to_be_bytes()).text(), "format": {"provider": "parquet", "options": {}},
                 "partitionColumns": [], "createdTime": now,
             });
         }
@@ -394,9 +394,9 @@ impl Publisher {
         // After any other error, the entry may exist and refer to the files.
         let files = std::mem::take(&mut self.uncommitted);
         match self.store.create(&entry_name(version), entry.into()).await {
-            Err(_) if planted!(self.mutant, CommitErrorIgnored) => {}
+            Err(_) if planted!("commit-error-ignored") => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                if planted!(self.step_mutant, StepMutant::ConflictRetried) {
+                if planted!("delta-conflict-retried") {
                     self.refresh().await?;
                     return Box::pin(self.commit(commit)).await;
                 }

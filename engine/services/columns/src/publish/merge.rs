@@ -6,10 +6,8 @@ use super::{
     statistics,
 };
 use bytes::Bytes;
-use holdfast_columnar::{
-    Exchange, Exporter,
-    sql::{self, Array, Field, Value},
-};
+use holdfast_columnar::{Exchange, Exporter};
+use holdfast_sql::{Array, Field, Value};
 
 const MIN_INPUTS: usize = 8;
 const MAX_INPUTS: usize = 64;
@@ -70,7 +68,7 @@ fn choose(files: &[DataFile], limits: Limits) -> Option<&[DataFile]> {
 }
 
 /// Concatenates Parquet files. Columns that were added after a file was written are null in its rows.
-fn concatenate(inputs: &[Bytes], fields: &[Field]) -> sql::Result<Vec<u8>> {
+fn concatenate(inputs: &[Bytes], fields: &[Field]) -> holdfast_sql::Result<Vec<u8>> {
     let mut exporter = Exporter::new(Exchange::Parquet, fields)?;
     let mut output = Vec::new();
     for input in inputs {

@@ -18,12 +18,11 @@ mod task;
 pub use config::PublishSection;
 pub use feed::{Changes, Feed, FeedPage};
 pub use table::{Snapshot, TableSource};
-#[doc(hidden)]
 pub use task::PublishLauncher;
 
-use holdfast_columnar::sql::{self, Field};
 use holdfast_host::{Host, contained};
 use holdfast_objects::Store;
+use holdfast_sql::Field;
 use log::{Commit, DataFile, Log};
 use std::{io, ops::Range, time::Duration};
 
@@ -32,8 +31,8 @@ const MIN_FILE_ROWS: u64 = 1024;
 
 /// The limits on a data file. The simulator lowers them, so that small tables reach them.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct FileLimits {
+    /// The maximum number of rows.
     pub rows: u64,
     /// A file is held in memory. A single row may exceed this size.
     pub bytes: usize,
@@ -48,44 +47,15 @@ impl Default for FileLimits {
     }
 }
 
-/// A planted bug. It exists only in builds with debug assertions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
-pub enum Mutant {
-    /// A commit that failed is taken to have succeeded.
-    CommitErrorIgnored,
-    /// Rows that retention has dropped are taken to be deleted, unless the Delta log has recorded that.
-    RetentionNotRecorded,
-}
-
-/// A planted bug in a step. [`Mutant`] is exhaustive, so it cannot have these.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
-pub enum StepMutant {
-    /// The changes of a commit that lost a race are committed as the next version.
-    ConflictRetried,
-    /// The log is read after the snapshot was taken.
-    LogReadLate,
-    /// Rows are dropped without reading their file.
-    FileNotVerified,
-    /// The newest files are as large as the oldest.
-    FilesNotSplit,
-    /// New files are limited only by their number of rows.
-    FileBytesUnlimited,
-    /// Merged files are limited only by their size.
-    MergedRowsUnlimited,
-}
-
 /// The reason why a table was not published.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PublishError {
     /// The destination cannot be read or written.
     #[error(transparent)]
     Store(#[from] io::Error),
     /// The rows cannot be read.
     #[error(transparent)]
-    Source(#[from] sql::Error),
+    Source(#[from] holdfast_sql::Error),
     /// Another writer has committed first. The next attempt continues from there.
     #[error("another writer has committed to this Delta table at the same time; try again")]
     Conflict,
@@ -106,7 +76,6 @@ type Result<T> = std::result::Result<T, PublishError>;
 
 /// The result of one step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Published {
     /// The new version of the Delta table, or `None` if it was up to date.
     pub version: Option<u64>,
@@ -127,10 +96,7 @@ pub struct Publisher {
     uncommitted: Vec<String>,
     /// Whether [`Publisher::prepare`] has read the log for the next step.
     is_prepared: bool,
-    mutant: Option<Mutant>,
-    #[doc(hidden)]
-    pub step_mutant: Option<StepMutant>,
-    #[doc(hidden)]
+    /// The limits on the files that it writes.
     pub file_limits: FileLimits,
 }
 
@@ -144,8 +110,6 @@ impl Publisher {
             keep_local: None,
             uncommitted: Vec::new(),
             is_prepared: false,
-            mutant: None,
-            step_mutant: None,
             file_limits: FileLimits::default(),
         }
     }
@@ -164,11 +128,11 @@ impl Publisher {
     /// Encodes or decodes Parquet off the async threads. A panic on a malformed file becomes an error.
     async fn compute<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> sql::Result<T> + Send + 'static,
+        work: impl FnOnce() -> holdfast_sql::Result<T> + Send + 'static,
     ) -> Result<T> {
         let done = self.host.blocking(move |_| contained(work)).await;
         let malformed =
-            |panic| sql::ErrorKind::Internal.because(format!("malformed file: {panic}"));
+            |panic| holdfast_sql::ErrorKind::Internal.because(format!("malformed file: {panic}"));
         Ok(done.map_err(malformed)??)
     }
 

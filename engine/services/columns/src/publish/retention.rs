@@ -4,7 +4,7 @@
 //! rows that a user has deleted, whichever node takes it.
 
 use super::{
-    Mutant, Published, Publisher, Result, StepMutant,
+    Published, Publisher, Result,
     log::Commit,
     merge::missing,
     table::{Snapshot, TableSource, number},
@@ -15,12 +15,10 @@ use crate::{
     catalog::{column_ids, user_tables},
     session::{Reply, Session},
 };
-use holdfast_columnar::{
-    Exchange, Exporter,
-    sql::{self, ErrorKind, Name},
-};
+use holdfast_columnar::{Exchange, Exporter};
 use holdfast_host::BoxFuture;
 use holdfast_planted::planted;
+use holdfast_sql::{ErrorKind, Name};
 
 /// The table that has the first local `_row` for each Delta table.
 const BOUNDARIES: &str = "holdfast_retention";
@@ -36,7 +34,7 @@ impl TableSource for Transaction {
         &'a mut self,
         sql: &'a str,
         max_bytes: usize,
-    ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
+    ) -> BoxFuture<'a, holdfast_sql::Result<Option<Vec<u8>>>> {
         Box::pin(async move {
             let Reply::Rows(mut stream) = self.session.run(sql).await? else {
                 unreachable!("a query returns rows");
@@ -53,7 +51,10 @@ impl TableSource for Transaction {
 }
 
 impl Transaction {
-    async fn begin(columns: &Columns, name: &Name) -> sql::Result<(Transaction, Snapshot)> {
+    async fn begin(
+        columns: &Columns,
+        name: &Name,
+    ) -> holdfast_sql::Result<(Transaction, Snapshot)> {
         let mut session = columns.internal_session();
         let catalog = session.begin_snapshot().await?;
         let (name, table) = catalog.find(name)?;
@@ -87,7 +88,7 @@ impl Publisher {
         let (mut transaction, snapshot) = Transaction::begin(columns, name).await?;
         let mut commit = self.log.unchanged();
         commit.has_retention |= self.keep_local.is_some();
-        if transaction.has_boundaries && !planted!(self.mutant, RetentionNotRecorded) {
+        if transaction.has_boundaries && !planted!("retention-not-recorded") {
             let id = literal(self.log.id());
             let sql = format!("SELECT max(first_row) FROM {BOUNDARIES} WHERE delta_table = {id}");
             commit.archived = commit.archived.max(number(&mut transaction, &sql).await?);
@@ -110,7 +111,7 @@ impl Publisher {
             return Ok(());
         };
         for file in expired {
-            if planted!(self.step_mutant, StepMutant::FileNotVerified) {
+            if planted!("delta-file-not-verified") {
                 break;
             }
             let tail = self

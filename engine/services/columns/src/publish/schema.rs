@@ -1,7 +1,7 @@
 //! Maps column types to those of Delta Lake.
 
 use crate::api::{ColumnReply, TableReply};
-use holdfast_columnar::sql::{Field, Type, parse_type, quote};
+use holdfast_sql::{Field, Type, parse_type, quote};
 use serde_json::json;
 
 /// Returns the type as which a column is published. A timestamp without a zone becomes UTC, because it would need a

@@ -1,9 +1,7 @@
 //! The statistics by which readers skip a data file. A bound that a reader could misread is omitted.
 
-use holdfast_columnar::{
-    Batches, Nested, import_parquet,
-    sql::{Array, Budget, Field, Result, Type, Value, Zone, time::DAY},
-};
+use holdfast_columnar::{Batches, Nested, import_parquet};
+use holdfast_sql::{Array, Budget, Field, Result, Type, Value, Zone, time::DAY};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::{collections::BTreeMap, io::Cursor, ops::RangeInclusive};
@@ -35,12 +33,14 @@ impl Column {
     fn add(&mut self, array: &Array) {
         self.nulls += array.validity().map_or(0, |valid| valid.unset_bits());
         let Zone {
-            least, most: upper, ..
+            min: lower,
+            max: upper,
+            ..
         } = Zone::of(array);
-        if !least.is_null() {
+        if !lower.is_null() {
             self.bounds = Some(match self.bounds.take() {
-                Some((min, max)) => (min.min(least), max.max(upper)),
-                None => (least, upper),
+                Some((min, max)) => (min.min(lower), max.max(upper)),
+                None => (lower, upper),
             });
         }
     }
@@ -49,7 +49,7 @@ impl Column {
 /// Opens a Parquet file that the publisher has written.
 pub(super) fn read(parquet: &[u8]) -> Result<(Vec<Field>, Batches<'_>)> {
     let budget = Budget::new(usize::MAX / 2);
-    import_parquet(Cursor::new(parquet), &budget, Nested::Refuse)
+    import_parquet(Cursor::new(parquet), &budget, Nested::Reject)
 }
 
 /// Returns the number of rows in a Parquet file, and its statistics as JSON.

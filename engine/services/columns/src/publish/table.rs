@@ -4,15 +4,15 @@
 //! row count is.
 
 use super::{
-    PublishError, Published, Publisher, Result, StepMutant,
+    PublishError, Published, Publisher, Result,
     log::{Commit, DataFile, Definition},
     merge::{Limits, rewritable_rows},
     schema, statistics,
 };
 use crate::api::TableReply;
-use holdfast_columnar::sql::{self, ErrorKind};
 use holdfast_host::BoxFuture;
 use holdfast_planted::planted;
+use holdfast_sql::ErrorKind;
 use std::ops::Range;
 
 /// Runs the queries of a publisher, in a node or over its API.
@@ -22,7 +22,7 @@ pub trait TableSource: Send {
         &'a mut self,
         sql: &'a str,
         max_bytes: usize,
-    ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>>;
+    ) -> BoxFuture<'a, holdfast_sql::Result<Option<Vec<u8>>>>;
 }
 
 /// The version of a table that is published.
@@ -111,12 +111,8 @@ impl Pass<'_> {
                 continue;
             }
             let allowed = rewritable_rows(table.summary.rows, self.newer_rows);
-            if rows <= allowed.min(self.max_rows)
-                || planted!(self.publisher.step_mutant, StepMutant::FilesNotSplit)
-            {
-                let max_bytes = if rows == 1
-                    || planted!(self.publisher.step_mutant, StepMutant::FileBytesUnlimited)
-                {
+            if rows <= allowed.min(self.max_rows) || planted!("delta-files-not-split") {
+                let max_bytes = if rows == 1 || planted!("delta-file-bytes-unlimited") {
                     usize::MAX
                 } else {
                     self.publisher.file_limits.bytes
@@ -141,11 +137,10 @@ impl Pass<'_> {
 impl Publisher {
     /// Reads the log for the next [`Publisher::publish_table`]. Call it before taking the snapshot: one that is older than the
     /// log would restore rows whose deletion another writer has published.
-    #[doc(hidden)]
     pub fn prepare(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             self.refresh().await?;
-            self.is_prepared = !planted!(self.step_mutant, StepMutant::LogReadLate);
+            self.is_prepared = !planted!("delta-log-read-late");
             Ok(())
         })
     }
@@ -213,7 +208,7 @@ impl Publisher {
         pass.compare(first_key, &files).await?;
 
         let commit = pass.commit;
-        let is_unlimited = planted!(self.step_mutant, StepMutant::MergedRowsUnlimited);
+        let is_unlimited = planted!("delta-merge-unlimited");
         let limits = Limits {
             max_rows: if is_unlimited { u64::MAX } else { max_rows },
             max_bytes: self.file_limits.bytes,

@@ -6,14 +6,15 @@ use super::{
 };
 use crate::{Columns, ColumnsSection};
 use holdfast_api::{
+    ConfigError,
     launch::{LaunchError, Launcher, NodeSettings, StartContext, Step},
     lifecycle::{HealthCheck, Lifecycle},
     metrics::Kind,
 };
-use holdfast_columnar::sql::{ErrorKind, Name};
 use holdfast_host::BoxFuture;
 use holdfast_objects::{S3Section, Store};
 use holdfast_replica::tasks::{Next, Schedule, Task, TaskResult};
+use holdfast_sql::{ErrorKind, Name};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard},
@@ -36,11 +37,13 @@ pub struct PublishLauncher<'a> {
 }
 
 impl Launcher for PublishLauncher<'_> {
-    fn validate(&self, _: &NodeSettings) -> Option<String> {
+    fn validate(&self, _: &NodeSettings) -> Result<(), ConfigError> {
         if self.section.directory.is_some() && !self.columns.enabled {
-            return Some("publish.directory is set, but columns.enabled is false".to_owned());
+            return Err(ConfigError::new(
+                "publish.directory is set, but columns.enabled is false",
+            ));
         }
-        self.section.validation_error(self.feeds)
+        self.section.validate(self.feeds)
     }
 
     fn start<'a>(&'a self, context: &'a mut StartContext) -> Step<'a> {
@@ -62,9 +65,7 @@ impl Launcher for PublishLauncher<'_> {
             {
                 let store = store.within(&name.schema).within(&name.table);
                 let mut publisher = Publisher::new(&host, store);
-                publisher.mutant = context.setup.planted.get();
-                publisher.step_mutant = context.setup.planted.get();
-                publisher.file_limits = context.setup.planted.get().unwrap_or_default();
+                publisher.file_limits = context.setup.overrides.get().unwrap_or_default();
                 publisher.keep_local = self.section.retention_of(&name);
                 destinations.push(Destination { name, publisher });
             }
@@ -122,7 +123,7 @@ impl Task for PublishTask {
     fn run(&mut self) -> BoxFuture<'_, TaskResult> {
         Box::pin(async {
             if self.columns.backend.tables.replica().history_id().is_none() {
-                let created = self.columns.group.founder.found().await;
+                let created = self.columns.group.creator.found().await;
                 created.map_err(|problem| problem.detail)?;
                 return Ok(Next::After(RETRY_DELAY));
             }
@@ -137,7 +138,8 @@ impl Task for PublishTask {
                     Ok(published) => {
                         table.bytes += published.bytes;
                         table.published_at = started_at;
-                        (table.failures, table.alarm) = (0, None);
+                        table.failures = 0;
+                        table.alarm = None;
                     }
                     Err(error) => {
                         let name = &destination.name;

@@ -13,14 +13,12 @@ use crate::{
     catalog::{StatementContext, qualified},
     job::Job,
 };
-use holdfast_columnar::{
-    Schema, Step, Table, UniqueKey,
-    sql::{
-        Command, Condition, Dialect, Error, ErrorKind, Name, Result,
-        command::{Constraint, Identity, KeyKind, Lifetime, RelationKind, TableChange},
-        parse_in, quote, rename_column,
-        statement::{Alteration, IfAbsent, IfThere},
-    },
+use holdfast_columnar::{Schema, Step, Table, UniqueKey};
+use holdfast_sql::{
+    Command, Condition, Dialect, Error, ErrorKind, Name, Result,
+    command::{Constraint, Identity, KeyKind, Lifetime, RelationKind, TableChange},
+    parse_in, quote, rename_column,
+    statement::{Alteration, IfAbsent, IfThere},
 };
 
 fn invalid<T>(message: String) -> Result<T> {
@@ -134,7 +132,6 @@ pub(super) fn alter(
 
 impl Definition<'_> {
     fn redefine(&mut self, table: &Table) -> Result<()> {
-        self.check_upgrade()?;
         if self.schema != **table.schema() {
             self.changes
                 .step(Step::Redefine(self.name.clone(), self.schema.clone()));

@@ -6,19 +6,18 @@
 use super::{
     Reply, Request, Session, alter, define, drop,
     effects::{Changes, Effect, Followup},
-    followups, inline, load, optimize, rows, views,
+    followups, load, optimize, rows, views,
 };
 use crate::{
     access::WRITES,
     catalog::{Names, StatementContext},
+    inline,
     job::{Job, JobLimits},
     response::{ResultStream, Returned},
 };
 use holdfast_api::Consistency;
-use holdfast_columnar::{
-    Catalog, Draft, Schema, Step,
-    sql::{Command, Error, ErrorKind, Result, Statement},
-};
+use holdfast_columnar::{Catalog, Draft, Schema, Step};
+use holdfast_sql::{Command, Error, ErrorKind, Result, Statement};
 
 /// The assumed size of the rows that a statement replicates inline.
 const INLINE_BYTES: usize = 64 << 10;
@@ -146,8 +145,8 @@ impl Session {
         }
 
         let transaction = self.transaction();
-        (transaction.rows, transaction.has_written) =
-            (transaction.rows + changes.rows.unwrap_or(0), true);
+        transaction.rows += changes.rows.unwrap_or(0);
+        transaction.has_written = true;
         self.report = changes.report;
         Ok(match changes.returned {
             Some(returned) => Reply::Rows(Box::new(ResultStream::of_rows(
@@ -249,15 +248,6 @@ impl Session {
                     .try_for_each(|name| names.check(WRITES, name))?,
                 Effect::Files(table, ..) => names.check(WRITES, table)?,
                 _ => {}
-            }
-            if let Effect::Step(Step::Create(name, schema) | Step::Redefine(name, schema)) = effect
-                && let Some(version) = schema.details.later_version()
-                && !names.is_temporary(name)
-                && !columns.supports(version).await
-            {
-                return Err(ErrorKind::Unavailable.because(
-                    "numeric without a precision, Enum and a partitioned ReplacingMergeTree are not available until all members of the cluster are upgraded and have been reachable; for numeric, declare a type such as numeric(38,9)",
-                ));
             }
             adds_data |= matches!(effect, Effect::Step(Step::Create(..) | Step::Insert(..)));
         }

@@ -1,7 +1,7 @@
 //! `BEGIN`, `COMMIT`, savepoints and `SET`.
 
 use super::{Reply, Savepoint, Session, Transaction};
-use holdfast_columnar::sql::{
+use holdfast_sql::{
     Error, ErrorKind, Result, quote,
     statement::{Assignment, Control},
 };

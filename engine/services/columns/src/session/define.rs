@@ -11,17 +11,15 @@ use crate::{
     catalog::{MAX_CHECKS, MAX_KEYS, Sequences, StatementContext, is_system, qualified},
     job::Job,
 };
-use holdfast_columnar::{
-    Schema, Sequence, Step, Temporary, UniqueKey,
-    sql::{
-        Dialect, Error, ErrorKind, Field, Name, Result, SqlType, Subtype, Type, Value,
-        command::{
-            ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableOptions,
-            Write,
-        },
-        quote, rename_column,
-        statement::{ColumnDefinition, Create, IfThere, Target},
+use holdfast_columnar::{Schema, Sequence, Step, Temporary, UniqueKey};
+use holdfast_sql::{
+    Dialect, Error, ErrorKind, Field, Name, Result, SqlType, Subtype, Type, Value,
+    command::{
+        ColumnOptions, Constraint, Identity, KeyKind, Lifetime, SequenceOptions, TableOptions,
+        Write,
     },
+    quote, rename_column,
+    statement::{ColumnDefinition, Create, IfThere, Target},
 };
 
 /// Qualifies and validates the name of a new relation.
@@ -106,7 +104,7 @@ pub(super) fn add_plain(
     field: Field,
     subtype: Subtype,
 ) -> Result<()> {
-    schema.add(field, None, Value::Null, context.columns.options.mutant)?;
+    schema.add(field, None, Value::Null)?;
     schema
         .details
         .change_column(schema.columns[schema.columns.len() - 1].id, |column| {
@@ -174,10 +172,7 @@ impl Definition<'_> {
             self.add_identity(at, *identity, options)?;
         }
         let missing = self.default_value(at)?;
-        let stored = missing.clone().unwrap_or_default();
-        let plain = stored.clone().untagged();
-        let keeps_scale = stored != plain && self.context.stores_scales()?;
-        self.schema.columns[at].missing = if keeps_scale { stored } else { plain };
+        self.schema.columns[at].missing = missing.clone().unwrap_or_default();
         Ok(missing.is_none())
     }
 
@@ -323,7 +318,8 @@ impl Definition<'_> {
                 .filter(|key| self.splits_sort_keys(key));
         }
         let details = &mut self.schema.details;
-        (details.ttl, details.comment) = (options.ttl.clone(), options.comment.clone());
+        details.ttl = options.ttl.clone();
+        details.comment = options.comment.clone();
         Ok(())
     }
 
@@ -334,19 +330,6 @@ impl Definition<'_> {
             !self.schema.sort_by.contains(&column.id)
                 && uses_column(partition_key, Dialect::ClickHouse, &column.field.name)
         })
-    }
-
-    /// Ensures that all nodes can read the definition.
-    pub fn check_upgrade(&self) -> Result<()> {
-        if self.schema.details.is_empty()
-            || self.context.names.is_temporary(&self.name)
-            || self.context.is_upgraded()?
-        {
-            return Ok(());
-        }
-        Err(ErrorKind::Unavailable.because(
-            "this definition is not available until all members of the cluster are upgraded and have been reachable",
-        ))
     }
 
     /// Adds the step that creates the relation.
@@ -459,7 +442,6 @@ pub(super) fn create(
         )?;
     }
     table.apply_options(create, options)?;
-    table.check_upgrade()?;
 
     let (table, mut changes) = table.create(options.lifetime);
     match (query, create.query.as_ref().filter(|_| !options.is_empty)) {
@@ -493,10 +475,11 @@ fn sequence(context: &StatementContext, options: &SequenceOptions) -> Result<Sch
             .map(|field| (field.clone(), field.ty.into())),
     )?;
     let mut sequence = Sequence::default();
-    (sequence.start, sequence.increment) =
-        (options.start.unwrap_or(1), options.increment.unwrap_or(1));
+    sequence.start = options.start.unwrap_or(1);
+    sequence.increment = options.increment.unwrap_or(1);
     sequence.last = sequence.start;
-    (schema.details.sequence, schema.history) = (Some(sequence), 0);
+    schema.details.sequence = Some(sequence);
+    schema.history = 0;
     Ok(schema)
 }
 
@@ -522,7 +505,6 @@ pub(super) fn create_sequence(
         schema: sequence(context, options)?,
         changes,
     };
-    definition.check_upgrade()?;
     Ok(definition.create(Lifetime::Permanent).1)
 }
 

@@ -2,14 +2,12 @@
 
 use super::effects::Changes;
 use crate::catalog::{StatementContext, user_relations};
-use holdfast_columnar::{
-    Schema, Step,
-    sql::{
-        Condition, Dialect, ErrorKind, Name, Result,
-        command::{DropRelations, KeyKind, RelationKind},
-        quote,
-        statement::IfAbsent,
-    },
+use holdfast_columnar::{Schema, Step};
+use holdfast_sql::{
+    Condition, Dialect, ErrorKind, Name, Result,
+    command::{DropRelations, KeyKind, RelationKind},
+    quote,
+    statement::IfAbsent,
 };
 use std::collections::BTreeSet;
 

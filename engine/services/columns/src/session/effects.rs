@@ -2,10 +2,8 @@
 
 use super::Request;
 use crate::{input::Report, response::Returned, spool::Spool};
-use holdfast_columnar::{
-    Step,
-    sql::{Batch, Command, Name, command::TableChange},
-};
+use holdfast_columnar::Step;
+use holdfast_sql::{Batch, Command, Name, command::TableChange};
 
 pub(super) enum Effect {
     Step(Step),

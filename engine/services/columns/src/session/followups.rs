@@ -5,12 +5,10 @@ use crate::{
     catalog::{Fixed, StatementContext, plan},
     job::Job,
 };
-use holdfast_columnar::{
-    Table,
-    sql::{
-        Command, Condition, Dialect, Environment, Name, Planner, Query, Result, TableRules,
-        WritePlan, parse_in, quote,
-    },
+use holdfast_columnar::Table;
+use holdfast_sql::{
+    Command, Condition, Dialect, Environment, Name, Planner, Query, Result, TableRules, WritePlan,
+    parse_in, quote,
 };
 
 pub(super) fn check_keys(
@@ -63,7 +61,7 @@ pub(super) fn check_keys(
                     "violates unique constraint \"{}\": ({})=({}) is not unique in table {name}",
                     key.name,
                     names.join(", "),
-                    holdfast_columnar::sql::excerpt(&values)
+                    holdfast_sql::excerpt(&values)
                 )));
             }
         }

@@ -11,10 +11,8 @@ use crate::{
     input::{Input, Report, Source, Targets},
     job::Job,
 };
-use holdfast_columnar::{
-    Step,
-    sql::{ErrorKind, Field, Result, TableRules, command::Lifetime, statement::Target},
-};
+use holdfast_columnar::Step;
+use holdfast_sql::{ErrorKind, Field, Result, TableRules, command::Lifetime, statement::Target};
 
 /// Inserts the rows of a file. An import creates the table if it does not exist.
 pub(super) fn load(

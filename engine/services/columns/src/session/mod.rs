@@ -10,7 +10,6 @@ mod define;
 mod drop;
 mod effects;
 mod followups;
-mod inline;
 mod load;
 mod optimize;
 mod query;
@@ -26,6 +25,7 @@ use crate::{
     clickhouse::settings::check_no_effect,
     error::{error_of, read_only_violation},
     handle::BackgroundTask,
+    inline,
     input::{Input, Report},
     job::JobLimits,
     response::{Header, ResultStream},
@@ -39,16 +39,14 @@ use holdfast_api::{
     auth::Identity,
     budget,
 };
-use holdfast_columnar::{
-    Done, Draft, Key, Step, Temporary,
-    sql::{
-        Command, Dialect, ErrorKind, Reservation, Result, SqlType, Statement, Type, Value,
-        command::Write,
-        statement::{Assignment, ForcedNulls, Parsed},
-    },
-};
+use holdfast_columnar::{Done, Draft, Key, Step, Temporary};
 use holdfast_host::BoxFuture;
 use holdfast_planted::planted;
+use holdfast_sql::{
+    Command, Dialect, ErrorKind, Reservation, Result, SqlType, Statement, Type, Value,
+    command::Write,
+    statement::{Assignment, ForcedNulls, Parsed},
+};
 use std::{net::SocketAddr, sync::Arc};
 
 /// The maximum number of attempts for a single-statement transaction that hits conflicts.
@@ -56,22 +54,6 @@ const ATTEMPTS: u32 = 20;
 /// The maximum memory of a parsed statement, as a multiple of `columns.query_bytes`, and the least that this can be.
 const STATEMENT_FACTOR: u64 = 4;
 const MIN_STATEMENT_BYTES: u64 = 64 << 20;
-
-/// A planted bug in transactions.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SessionMutant {
-    /// Each statement of a repeatable-read transaction takes a snapshot.
-    SnapshotPerStatement,
-    /// A read-committed transaction keeps its first snapshot.
-    SnapshotNotRefreshed,
-    /// The keys that a transaction inserts are not compared with those committed since its snapshot.
-    ConcurrentKeysIgnored,
-    /// `FOR UPDATE` has no effect.
-    ForUpdateIgnored,
-    /// `OPTIMIZE TABLE` does not delete replaced rows.
-    ReplacedRowsRemain,
-}
 
 /// The parameter types of a statement, and its result columns, if any.
 type Description = (Vec<SqlType>, Option<Header>);
@@ -277,7 +259,8 @@ impl Session {
     pub fn publish(&self, status: &'static str) {
         let mut state = self.activity.state();
         let settings = self.current_settings();
-        (state.status, state.client) = (status, self.audited);
+        state.status = status;
+        state.client = self.audited;
         settings.get("user").clone_into(&mut state.user);
         settings.get("database").clone_into(&mut state.database);
         settings
@@ -291,7 +274,7 @@ impl Session {
     }
 
     async fn reserve_for(&self, text: &str) -> Result<()> {
-        let bytes = holdfast_columnar::statement_bytes(text);
+        let bytes = holdfast_columnar::statement_memory::statement_bytes(text);
         let max_bytes =
             (self.columns.options.query_bytes as u64 * STATEMENT_FACTOR).max(MIN_STATEMENT_BYTES);
         if bytes > max_bytes {
@@ -321,7 +304,7 @@ impl Session {
         };
         self.columns
             .job(limits, move |_| {
-                holdfast_columnar::sql::parse_in(&text, dialect, Some(&database))
+                holdfast_sql::parse_in(&text, dialect, Some(&database))
             })
             .await
     }
@@ -413,10 +396,8 @@ impl Session {
         let used = transaction.draft.uploads().to_vec();
         let began = host.now();
         let mut finished = transaction.draft.finish(self.key.clone(), transaction.rows);
-        if planted!(
-            self.columns.session_mutant,
-            SessionMutant::ConcurrentKeysIgnored
-        ) && transaction.is_explicit
+        if planted!("concurrent-keys-ignored")
+            && transaction.is_explicit
             && let [Step::Insert(name, _)] = &finished.steps[..]
             && let Some(table) = self.columns.snapshot(self.consistency).await?.get(name)
             && let Some((.., next_row)) = &mut finished.seen[0].table
@@ -488,7 +469,8 @@ impl Session {
             // A table stays while a view needs it.
             let _ = temporary.step(Step::Drop(name));
         }
-        (self.settings, self.temporary) = (settings.committed(), temporary);
+        self.settings = settings.committed();
+        self.temporary = temporary;
         self.temporary_memory
             .resize(&self.columns.budget, self.temporary.size())
     }
@@ -507,7 +489,6 @@ impl Session {
             .try_for_each(|(_, scope)| self.identity.check_keys(scope, |_| true))
             .map_err(error_of)?;
         let is_read_only = self.is_read_only;
-        let mutant = self.columns.session_mutant;
         let transaction = self.transaction();
         let modes = transaction.settings.modes();
         if transaction.has_failed {
@@ -517,9 +498,8 @@ impl Session {
             return Err(read_only_violation());
         }
         // A batch of inserts does not need a linearizable read for each statement.
-        let keeps_snapshot = modes.is_repeatable
-            && !planted!(mutant, SessionMutant::SnapshotPerStatement)
-            || planted!(mutant, SessionMutant::SnapshotNotRefreshed) && transaction.is_explicit
+        let keeps_snapshot = modes.is_repeatable && !planted!("snapshot-per-statement")
+            || planted!("snapshot-not-refreshed") && transaction.is_explicit
             || transaction.holds_snapshot
             || !reads
                 && matches!(statement, Command::Write(write) if transaction.draft.has_changed(&write.table.within(&transaction.settings.schema())));
@@ -572,9 +552,7 @@ impl Session {
     /// Runs `SELECT ... FOR UPDATE`. There are no locks: a transaction rewrites the rows instead, so that it conflicts with
     /// any other that changes them before it ends.
     async fn query_for_update(&mut self, request: &Request, claim: &Write) -> Result<Reply> {
-        if !self.transaction().is_explicit
-            || planted!(self.columns.session_mutant, SessionMutant::ForUpdateIgnored)
-        {
+        if !self.transaction().is_explicit || planted!("for-update-ignored") {
             return self.query(request).await;
         }
         let claim = Request {

@@ -1,7 +1,7 @@
 //! `OPTIMIZE TABLE` and `VACUUM`, and the deletion of replaced rows.
 
 use super::{
-    ATTEMPTS, Reply, Session, SessionMutant,
+    ATTEMPTS, Reply, Session,
     effects::{Changes, Effect, Followup},
     rows::Deleted,
 };
@@ -12,11 +12,9 @@ use crate::{
     clickhouse::replacing::{ReplacementScope, replaced_ids},
     job::Job,
 };
-use holdfast_columnar::{
-    Draft, MergePolicy, Schema, Step,
-    sql::{ErrorKind, Name, Result, Statement, command::Write},
-};
+use holdfast_columnar::{Draft, MergePolicy, Schema, Step};
 use holdfast_planted::planted;
+use holdfast_sql::{ErrorKind, Name, Result, Statement, command::Write};
 
 /// Returns the qualified name of a table that the client wants to change, if its rows replace each other.
 pub(super) fn replacing_table(context: &StatementContext, name: &Name) -> Result<Option<Name>> {
@@ -128,10 +126,7 @@ impl Session {
         {
             names.check(WRITES, name)?;
             let details = &table.schema().details;
-            let is_skipped = planted!(
-                self.columns.session_mutant,
-                SessionMutant::ReplacedRowsRemain
-            ) && details.replacing.is_some();
+            let is_skipped = planted!("replaced-rows-remain") && details.replacing.is_some();
             if details.expires_rows() && !is_skipped && !self.transaction().draft.has_changed(name)
             {
                 Box::pin(Session::expire(&self.columns, name.clone())).await?;

@@ -7,13 +7,11 @@ use crate::{
     response::{ResultStream, Returned},
 };
 use holdfast_api::auth::Identity;
-use holdfast_columnar::{
-    Catalog,
-    sql::{
-        Command, Environment, Field, Planner, Query, Reservation, Result, Statement, Table, Type,
-    },
-};
+use holdfast_columnar::Catalog;
 use holdfast_host::BoxFuture;
+use holdfast_sql::{
+    Command, Environment, Field, Planner, Query, Reservation, Result, Statement, Table, Type,
+};
 use std::sync::Arc;
 
 impl Session {
@@ -254,7 +252,7 @@ fn analyzed(job: &Job<'_, '_>, query: Query) -> Result<Query> {
     let elapsed = job.columns.host().now().since(began);
     plan.push(format!(
         "Row groups: {} read with {} rows, {} skipped by zone maps",
-        scanned.pieces, scanned.rows, scanned.skipped
+        scanned.row_groups, scanned.rows, scanned.skipped
     ));
     plan.push(format!(
         "Result: {rows} rows in {:.1} ms",

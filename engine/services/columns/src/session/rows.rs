@@ -5,13 +5,11 @@ use super::{
     sink::{Destination, Sink},
 };
 use crate::{catalog::StatementContext, job::Job, response::Returned};
-use holdfast_columnar::{
-    Ids, Step,
-    sql::{
-        ErrorKind, Field, Name, Reservation, Result, WritePlan,
-        command::{RelationKind, Write},
-        statement::Target,
-    },
+use holdfast_columnar::{Ids, Step};
+use holdfast_sql::{
+    ErrorKind, Field, Name, Reservation, Result, WritePlan,
+    command::{RelationKind, Write},
+    statement::Target,
 };
 use std::ops::Range;
 
@@ -86,7 +84,8 @@ pub(super) fn run(
     }
     deleted.finish(name, changes)?;
     sink.finish(changes)?;
-    (changes.rows, changes.returned) = (Some(affected), returned);
+    changes.rows = Some(affected);
+    changes.returned = returned;
     Ok(())
 }
 

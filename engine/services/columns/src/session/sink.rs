@@ -2,10 +2,8 @@
 
 use super::effects::{Changes, Effect, Followup};
 use crate::{catalog::StatementContext, job::Job, spool::Spool};
-use holdfast_columnar::{
-    Inserted, Packer, Schema, Step,
-    sql::{Array, Batch, Checks, Name, Query, Reservation, Result, Subtype},
-};
+use holdfast_columnar::{Inserted, Packer, Schema, Step};
+use holdfast_sql::{Array, Batch, Checks, Name, Query, Reservation, Result, Subtype};
 use std::sync::Arc;
 
 /// Rows larger than a full file divided by this number are replicated as a file rather than inline.
@@ -46,8 +44,8 @@ pub(super) struct Sink<'a, 'j, 'd> {
     context: &'a StatementContext,
     table: Destination,
     checks: Checks,
-    /// Whether the values of a `numeric` without a precision keep their scales.
-    stores_scales: bool,
+    /// Whether a column is a `numeric` without a precision, whose values keep their scales.
+    has_scales: bool,
     packer: Packer,
     spool: Spool,
     ends: Vec<u64>,
@@ -66,11 +64,11 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         let options = &job.columns.options;
         let has_scales = !unconstrained_columns(&table.schema).is_empty();
         Ok(Sink {
-            stores_scales: has_scales && context.stores_scales()?,
+            has_scales,
             job,
             context,
             checks: context.planner().checks(&table.schema.rules(&table.name))?,
-            packer: Packer::new(table.schema.clone(), options.sizes, options.mutant),
+            packer: Packer::new(table.schema.clone(), options.sizes),
             table,
             spool: Spool::new(job.columns),
             ends: Vec::new(),
@@ -97,7 +95,7 @@ impl<'a, 'j, 'd> Sink<'a, 'j, 'd> {
         for first in (0..batch.rows).step_by(max_rows) {
             let mut rows = batch.slice(first, max_rows);
             rows.columns = rows.columns.into_iter().map(Array::compact).collect();
-            if !self.stores_scales {
+            if !self.has_scales {
                 rows.columns = rows.columns.into_iter().map(Array::untagged).collect();
             }
             self.checks.check(&rows)?;

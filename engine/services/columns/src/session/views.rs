@@ -11,13 +11,11 @@ use crate::{
     catalog::{Recorder, Sources, StatementContext},
     job::Job,
 };
-use holdfast_columnar::{
-    Details, Schema, Step, ViewDefinition,
-    sql::{
-        Batch, Condition, Dialect, Error, ErrorKind, Field, Name, Planner, Query, Result, cast,
-        command::{CreateView, Lifetime, RelationKind, Write},
-        statement::IfThere,
-    },
+use holdfast_columnar::{Details, Schema, Step, ViewDefinition};
+use holdfast_sql::{
+    Batch, Condition, Dialect, Error, ErrorKind, Field, Name, Planner, Query, Result, cast,
+    command::{CreateView, Lifetime, RelationKind, Write},
+    statement::IfThere,
 };
 
 /// Plans the query of a new view, and records what it reads.
@@ -33,11 +31,10 @@ fn definition(context: &StatementContext, create: &CreateView) -> Result<(ViewDe
     }
 
     let mut view = ViewDefinition::default();
-    (view.sql, view.sources) = (create.sql.clone(), recorder.sources.take());
-    (view.is_clickhouse, view.is_materialized) = (
-        create.dialect == Dialect::ClickHouse,
-        create.is_materialized,
-    );
+    view.sql = create.sql.clone();
+    view.sources = recorder.sources.take();
+    view.is_clickhouse = create.dialect == Dialect::ClickHouse;
+    view.is_materialized = create.is_materialized;
     if let Some(source) = view.trigger()
         && context.stored(source)?.1.schema().kind() == RelationKind::View
     {
@@ -147,8 +144,8 @@ pub(super) fn create(
     relation.apply_options(&create.create, &create.options)?;
     let details = &mut relation.schema.details;
     let stores_rows = view.is_materialized && view.destination.is_none();
-    (details.view, details.comment) = (Some(view), details.comment.take().or(comment));
-    relation.check_upgrade()?;
+    details.view = Some(view);
+    details.comment = details.comment.take().or(comment);
 
     if replaced.is_some() {
         let Definition {

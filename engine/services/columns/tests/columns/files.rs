@@ -144,7 +144,10 @@ fn uncertain_import_inferences_are_reported_or_avoided() {
         ("n,price\n1,$5.00\n2,€6.00\n".as_bytes(), "price text"),
         (b"amount\n1,5\n2,5\n", "amount numeric(18,2)"),
         (b"Ann,x\nBob,y\n", "assumed to be the header"),
-        (b"n,city\n1,\xcc\xee\xf1\xea\xe2\xe0\n", "Windows-1252"),
+        (
+            b"n,city\n1,\xcc\xee\xf1\xea\xe2\xe0\n",
+            "read as windows-1251",
+        ),
     ];
     for (content, expected) in files {
         let file = saved(&engine, "t.csv", content);

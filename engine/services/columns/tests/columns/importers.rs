@@ -205,7 +205,6 @@ fn all_importers_accept_the_same_delimiters_encodings_and_number_formats() {
         return;
     };
     let plain = table(",", "1234.50");
-    let (before, after) = plain.split_once('ö').unwrap();
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(plain.as_bytes()).unwrap();
 
@@ -213,8 +212,12 @@ fn all_importers_accept_the_same_delimiters_encodings_and_number_formats() {
         table(", ", "1234.50").into_bytes(),
         table(";", "1.234,50 €").into_bytes(),
         table("\t", "1 234,50").into_bytes(),
-        plain.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        [before.as_bytes(), b"\xF6", after.as_bytes()].concat(),
+        format!("\u{feff}{plain}")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect(),
+        // Windows-1252.
+        plain.chars().map(|letter| letter as u8).collect(),
         gzip.finish().unwrap(),
     ] {
         check(&engine, &content, &[], 1234.5, &[]);

@@ -7,6 +7,7 @@ mod definitions;
 mod files;
 mod honoured;
 mod importers;
+mod inline;
 mod odd_input;
 mod postgres;
 mod precedence;

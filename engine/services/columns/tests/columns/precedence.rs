@@ -1,6 +1,6 @@
 //! Each pair of operators is grouped as PostgreSQL groups it. `record_precedence.sql` has recorded that.
 
-use holdfast_columns::sql::{Dialect, parse};
+use holdfast_sql::{Dialect, parse};
 
 /// The syntax tree of an expression without its parentheses. `None` for a syntax error.
 fn tree(expression: &str) -> Option<String> {

@@ -19,7 +19,6 @@ const CODES: &str = "named columns take the values of categories, but the matrix
 
 /// A model that was converted.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Converted {
     /// The ONNX file.
     pub onnx: Vec<u8>,

@@ -66,7 +66,7 @@ fn files() -> [Vec<u8>; 4] {
 }
 
 fn predict(file: &[u8]) -> Option<Vec<f64>> {
-    let model = Exact::default().load(&convert(file).ok()??.onnx).ok()?;
+    let model = Exact.load(&convert(file).ok()??.onnx).ok()?;
     let rows = [1.0, 1.0, f32::NAN, 1.0, 2.0, 3.5, 2.0, 2.0, 2.0, f32::NAN];
     let data = match model.signature().inputs[0].datatype {
         DataType::F32 => Data::F32(rows.into()),

@@ -1,6 +1,8 @@
 //! The `engine models` commands that read files. The other commands are generated from the API operations.
 #![allow(missing_docs, reason = "clap turns doc comments into help")]
 
+#[cfg(feature = "columns")]
+pub mod batch;
 mod directory;
 #[cfg(feature = "columns")]
 mod predict;
@@ -9,19 +11,15 @@ use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use clap::{Args, Subcommand};
 use holdfast_cli::{
     Connection, Failure, finish,
-    os::{
-        files::{is_directory, read_input, real_path},
-        s3::is_url,
-    },
+    os::files::{is_directory, read_input, real_path},
     print_json,
     upload::{about, post},
 };
 use holdfast_host::Host;
 use holdfast_inference::rest::{read_examples, tensor_json};
-use holdfast_models::{
-    Changed,
-    api::{self, Package, versions_path},
-};
+use holdfast_models::api::{self, Package, versions_path};
+use holdfast_models_state::record::Changed;
+use holdfast_objects::is_url;
 use holdfast_tensor::Named;
 use serde_json::value::RawValue;
 use std::{
@@ -208,7 +206,7 @@ impl Add {
         let download = holdfast_cli::os::s3::Download::of(file);
         let download = download.map_err(|error| about(file, error))?;
         let file = download.as_ref().map_or(file, |copy| &copy.path);
-        let read = holdfast_predict::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
+        let read = crate::batch::read_sample(file, &described.signature, columns, SAMPLE_ROWS);
         let tensors;
         (tensors, *columns) = read.map_err(|error| Failure::Incomplete(error.0))?;
 

@@ -1,5 +1,6 @@
 //! `engine models predict`: runs the rows of a file through one model version on a server.
 
+use crate::batch::{Job, RequestError, Served};
 use bytes::Bytes;
 use clap::Args;
 use holdfast_api::ProblemKind;
@@ -13,12 +14,9 @@ use holdfast_inference::{
     Parameter, Request,
     rest::{HEADER_LENGTH, read_reply, write_request},
 };
-use holdfast_models::{
-    Version,
-    api::{CategoriesRequest, Get, GetCategories, Named, Shown},
-};
-use holdfast_predict::{Job, RequestError, Served};
-use holdfast_tensor::{Signature, Tensor, categories::Categories};
+use holdfast_models::api::{CategoriesRequest, Get, GetCategories, Named, Shown};
+use holdfast_models_state::record::Version;
+use holdfast_tensor::{Signature, Tensor};
 use http::{HeaderName, Method};
 use serde::de::IgnoredAny;
 use std::{
@@ -66,7 +64,7 @@ pub struct Predict {
     overwrite: bool,
 }
 
-fn failed(error: holdfast_predict::Error) -> Failure {
+fn failed(error: crate::batch::Error) -> Failure {
     Failure::Incomplete(error.0)
 }
 
@@ -127,13 +125,7 @@ async fn request_signature(
         name: name.to_owned(),
         version: Some(version.number.to_string()),
     };
-    let categories = match client.ask::<GetCategories>(&request).await {
-        // A cluster with an older node has no model with categories.
-        Err(error) if error.problem_kind() == Some(ProblemKind::UnknownRoute) => {
-            Categories::default()
-        }
-        categories => categories?,
-    };
+    let categories = client.ask::<GetCategories>(&request).await?;
 
     let mut signature = version.signature.clone();
     if let Some(inputs) = categories.column_inputs(&signature, &version.columns) {
@@ -234,7 +226,7 @@ async fn drive(
     client: &Client,
     job: Job,
     served: &Served,
-) -> Result<holdfast_predict::Progress, Failure> {
+) -> Result<crate::batch::Progress, Failure> {
     let (calls, mut requests) = mpsc::channel::<(
         Vec<Tensor>,
         oneshot::Sender<Result<Vec<Tensor>, RequestError>>,

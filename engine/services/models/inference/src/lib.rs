@@ -5,14 +5,12 @@
 //! declared shapes.
 
 mod classify;
-mod compat;
 pub mod grpc;
 mod layout;
 mod message;
 pub mod rest;
 
 pub use classify::classify;
-pub use compat::*;
 pub use message::{
     Malformed, Output, Parameter, Parameters, Reply, Request, RequestedOutput, WARNING,
 };

@@ -1,7 +1,6 @@
 //! The exact runtime and its loaded models.
 
 use crate::{
-    Mutant,
     budget::{self, Budget, RunError},
     describe,
     file::File,
@@ -19,10 +18,7 @@ const LOAD_ELEMENTS: usize = 4;
 
 /// A runtime whose results are bit-identical on every machine and in any batch.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Exact {
-    /// The planted bug to enable in loaded models.
-    pub mutant: Option<Mutant>,
-}
+pub struct Exact;
 
 impl Runtime for Exact {
     fn name(&self) -> &'static str {
@@ -39,7 +35,6 @@ impl Runtime for Exact {
         let mut signature = describe::signature(&file.graph)?;
         let settings = Settings {
             opset: file.opset,
-            mutant: self.mutant,
             level: Level::new(),
         };
         let types: Vec<_> = signature.inputs.iter().map(|spec| spec.datatype).collect();

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 /// An attribute of a node, with its name.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub enum Attribute<'a> {
     /// An integer.
     Int(&'a str, i64),
@@ -188,7 +187,6 @@ impl Writer {
     }
 
     /// Adds an input to the graph.
-    #[doc(hidden)]
     pub fn input(&mut self, spec: &Spec) {
         put_bytes(&mut self.fields, 11, encode_spec(spec));
     }

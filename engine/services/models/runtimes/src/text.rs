@@ -28,7 +28,7 @@ pub struct TextRuntime {
 impl TextRuntime {
     /// Wraps the exact runtime, and then each of this crate's runtimes among `others`.
     pub fn for_each(others: &[Arc<dyn Runtime>]) -> Vec<Arc<dyn Runtime>> {
-        let exact: Arc<dyn Runtime> = Arc::new(Exact::default());
+        let exact: Arc<dyn Runtime> = Arc::new(Exact);
         let wrap = |inner: Arc<dyn Runtime>| -> Option<Arc<dyn Runtime>> {
             let name = NAMES
                 .into_iter()

@@ -1,16 +1,16 @@
 //! Operations that change a model's routing and settings.
 
 use super::{WRITE_PROBLEMS, WRITES};
-use crate::{
-    Changed, Role, Server,
-    apply::{Order, Placing, Retuning},
-    names::check_alias,
-};
+use crate::{Server, names::check_alias};
 use holdfast_api::{
     Problem, RequestContext, Typed, TypedResponse, operations,
     table::{Operation, Reply},
-    units::{parse_bytes, parse_duration},
 };
+use holdfast_models_state::{
+    apply::{Order, Placing, Retuning},
+    record::{Changed, Role},
+};
+use holdfast_units::{parse_bytes, parse_duration};
 use http::Method;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -157,9 +157,9 @@ fn deploy(request: DeployRequest) -> ParsedOrder {
     };
     Ok((
         request.name,
-        Order::Place {
+        Order::Route {
             version: request.version,
-            place: placement,
+            placement,
         },
     ))
 }
@@ -181,9 +181,9 @@ fn share(request: ShareRequest, role: Role) -> ParsedOrder {
     };
     Ok((
         request.name,
-        Order::Place {
+        Order::Route {
             version: request.version,
-            place: placement,
+            placement,
         },
     ))
 }

@@ -13,7 +13,6 @@ pub use predictions::{
     Compare, CompareRequest, DriftRequest, Explain, ExplainRequest, Explained, GetDrift,
     GetPrediction, Log, LogRequest, Logged, PredictionName, Repeat, RepeatRequest,
 };
-#[doc(hidden)]
 pub use reads::{CategoriesRequest, GetCategories};
 pub use reads::{Get, List, Shown, Stats, StatsReply};
 pub use upload::{Package, versions_path};
@@ -23,7 +22,7 @@ use bytes::Bytes;
 use holdfast_api::{
     Problem, ProblemKind as P, Scope,
     backend::{COMMAND, READ},
-    table::{Call, Path, Service, joined},
+    table::{Call, Path, Routes, joined},
     typed_paths,
 };
 use holdfast_http::{CodingError, Decoder};
@@ -32,13 +31,13 @@ use std::ops::ControlFlow;
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "models",
     about: "Machine-learning models: versions, traffic routing and the prediction log. Inference requests are served under /v2.",
     paths: &joined::<{ upload::PATHS.len() + TYPED.len() }>(upload::PATHS, TYPED),
     foreign: oip::PATHS,
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TYPED: &[Path] = typed_paths!("models":

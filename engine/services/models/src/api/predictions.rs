@@ -1,12 +1,12 @@
 //! Operations that read the prediction log.
 
 use super::reads::{on_server, reading};
+use crate::insight::{DriftVerdict, OutputAgreement, PredictionExplanation};
 use crate::{
     Drift, Prediction, Repeated, Server, Shadowing,
     watch::{Filter, ROWS},
 };
 use holdfast_api::{Problem, operations, show};
-use holdfast_insight::{DriftVerdict, OutputAgreement, PredictionExplanation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! The operations that show models.
 
 use super::{Named, READ_PROBLEMS, READS};
-use crate::{Model, Server, Version, VersionStats, names::no_model, server::resolve};
+use crate::{Server, VersionStats, names::no_model, server::resolve};
 use holdfast_api::{
     Consistency, HandlerFuture, Problem, RequestContext, Typed, TypedResponse,
     call::cut,
@@ -9,9 +9,10 @@ use holdfast_api::{
     page::{ListRequest, Page, PageRequest, Position},
     show,
     table::Operation,
-    units::{format_bytes, format_duration},
 };
+use holdfast_models_state::record::{Model, Version};
 use holdfast_tensor::categories::{Categories, Feature};
+use holdfast_units::{format_bytes, format_duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -61,7 +62,6 @@ pub struct StatsReply {
 }
 
 /// A request for the categories of a version.
-#[doc(hidden)]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ModelCategoriesRequest")]
@@ -205,12 +205,12 @@ fn category_lines(categories: &Categories) -> String {
 
 fn counted(reply: &StatsReply) -> String {
     let lines = reply.versions.iter().map(|stats| {
-        let mean = format_duration(Duration::from_nanos(stats.answer_nanos / stats.answered.max(1)));
+        let mean = format_duration(Duration::from_nanos(stats.success_nanos / stats.succeeded.max(1)));
         let drifted = stats.drifted.map(|count| format!("; {count} drifted")).unwrap_or_default();
         format!(
             "version {}: {} served in {mean} on average, with {} rows in {} runs; {} invalid, {} overloaded, {} timed \
              out, {} unavailable, {} not logged, {} queued{drifted}\n",
-            stats.version, stats.answered, stats.rows, stats.runs, stats.invalid, stats.overloaded, stats.late, stats.unavailable, stats.unlogged, stats.waiting
+            stats.version, stats.succeeded, stats.rows, stats.runs, stats.invalid, stats.overloaded, stats.late, stats.unavailable, stats.unlogged, stats.waiting
         )
     });
     let live = reply

@@ -1,7 +1,7 @@
 //! The operation that uploads a new version.
 
 use super::{WRITE_PROBLEMS, WRITES, body, changes::check_percent};
-use crate::{Changed, Role, Server, apply::Placing, upload::Upload};
+use crate::{Server, upload::Upload};
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
     Problem, Query, ReplyBody,
@@ -13,6 +13,10 @@ use holdfast_api::{
     },
 };
 use holdfast_inference::rest::read_examples;
+use holdfast_models_state::{
+    apply::Placing,
+    record::{Changed, Role},
+};
 use holdfast_tensor::Named;
 use http::{Method, Response, header};
 use serde::{Deserialize, Serialize};
@@ -46,7 +50,7 @@ pub(super) const PATHS: &[Path] = &[Path {
     label: "models",
     parameters: &[Parameter {
         name: "name",
-        place: ParameterLocation::Path,
+        location: ParameterLocation::Path,
         kind: Kind::Text,
         about: "The model name. The model is created with its first version.",
     }],
@@ -92,7 +96,7 @@ pub(super) const PATHS: &[Path] = &[Path {
              `sample` and `columns`.",
         }),
         reply: Reply::json::<Changed>("The model and its version."),
-        refusals: WRITE_PROBLEMS,
+        errors: WRITE_PROBLEMS,
         run: |call| Box::pin(add(call)),
     }],
 }];

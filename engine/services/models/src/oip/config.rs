@@ -1,7 +1,8 @@
 //! Parses Triton model configurations.
 
-use crate::{apply::Retuning, server::PRIORITY};
+use crate::server::PRIORITY;
 use holdfast_api::Problem;
+use holdfast_models_state::apply::Retuning;
 use serde_json::Value;
 
 /// Settings that cannot affect a result, including all their nested fields.
@@ -32,7 +33,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 ];
 
 /// Reads the batching settings, and rejects unsupported settings.
-pub(super) fn read(config: &str) -> Result<Retuning, Problem> {
+pub fn read_triton_config(config: &str) -> Result<Retuning, Problem> {
     let config: Value = serde_json::from_str(config).map_err(|error| {
         Problem::bad_request(format!("parameter `config` is not valid JSON: {error}"))
     })?;
@@ -97,40 +98,4 @@ fn snake_case(name: &str) -> String {
         snake.push(letter.to_ascii_lowercase());
     }
     snake
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn settings_are_read_or_rejected_by_name() {
-        let config = r#"{"backend": "onnxruntime", "maxBatchSize": 8, "input": [{"name": "x", "dims": [3], "optional": false}],
-            "dynamic_batching": {"max_queue_delay_microseconds": "100"}, "instance_group": [{"count": 2}, {"count": 1}]}"#;
-        let retuning = read(config).unwrap();
-        assert_eq!(
-            (
-                retuning.batch_rows,
-                retuning.delay_micros,
-                retuning.instances
-            ),
-            (Some(8), Some(100), Some(3))
-        );
-
-        for (config, name) in [
-            (
-                r#"{"version_policy": {"specific": {"versions": [1]}}}"#,
-                "`version_policy`",
-            ),
-            (r#"{"sequenceBatching": {}}"#, "`sequence_batching`"),
-            (
-                r#"{"output": [{"label_filename": "labels.txt"}]}"#,
-                "`output.label_filename`",
-            ),
-            (r#"{"max_batch_size": "many"}"#, "`max_batch_size`"),
-        ] {
-            let detail = read(config).unwrap_err().detail;
-            assert!(detail.contains(name), "{detail}");
-        }
-    }
 }

@@ -4,7 +4,6 @@ use super::{Described, PLATFORM, TENSOR_FACTOR, check_unload, server_metadata, u
 use crate::{
     Server,
     api::{INFERS, WRITES},
-    apply::Order,
 };
 use holdfast_api::{
     Problem, ProblemKind,
@@ -14,6 +13,7 @@ use holdfast_api::{
 };
 use holdfast_host::race::{both, first};
 use holdfast_inference::grpc::*;
+use holdfast_models_state::apply::Order;
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
 use http::HeaderMap;

@@ -6,12 +6,12 @@ mod grpc;
 mod openai;
 mod rest;
 
+pub use config::read_triton_config;
 pub use grpc::with_grpc;
 pub(crate) use rest::PATHS;
 
 use crate::{
-    Model, Server, Version, VersionStats,
-    apply::{Order, Placing, Retuning},
+    Server, VersionStats,
     server::{PRIORITY, resolve},
     store::Store,
     upload::Upload,
@@ -21,6 +21,10 @@ use holdfast_api::{Consistency, Problem, ReplyBody};
 use holdfast_inference::grpc::{
     InferStatistics, ModelIndex, ModelMetadataResponse, ModelStatistics, ServerMetadataResponse,
     StatisticDuration, TensorMetadata,
+};
+use holdfast_models_state::{
+    apply::{Order, Placing, Retuning},
+    record::{Model, Version},
 };
 use holdfast_tables::Caller;
 use holdfast_tensor::Spec;
@@ -114,13 +118,13 @@ fn statistics(stats: VersionStats) -> ModelStatistics {
         inference_count: stats.rows,
         execution_count: stats.runs,
         inference_stats: Some(InferStatistics {
-            success: time(stats.answered, stats.answer_nanos),
+            success: time(stats.succeeded, stats.success_nanos),
             fail: time(
                 stats.invalid + stats.overloaded + stats.late + stats.unavailable,
                 0,
             ),
-            queue: time(stats.answered, stats.queue_nanos),
-            compute_infer: time(stats.answered, stats.run_nanos),
+            queue: time(stats.succeeded, stats.queue_nanos),
+            compute_infer: time(stats.succeeded, stats.run_nanos),
         }),
     }
 }
@@ -148,7 +152,7 @@ impl Server {
         match self.cache.is_ready() {
             Some(true) => Ok(()),
             Some(false) => Err("this node has not loaded the live version of every model"),
-            None => match self.host.timeout(PROBE, group.founder.is_founded()).await {
+            None => match self.host.timeout(PROBE, group.creator.is_founded()).await {
                 Ok(Ok(false)) => Ok(()),
                 _ => Err("this node has not yet synchronized the cluster's models"),
             },
@@ -228,7 +232,7 @@ impl Server {
         files: Vec<(String, Bytes)>,
     ) -> Result<(), Problem> {
         let retuning = config
-            .map(config::read)
+            .map(read_triton_config)
             .transpose()?
             .filter(|new| *new != Retuning::default());
         let mut numbered = Vec::new();

@@ -7,7 +7,6 @@ use super::{
 use crate::{
     Server,
     api::{INFERS, WRITE_PROBLEMS, WRITES, body},
-    apply::Order,
 };
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
 use holdfast_api::{
@@ -21,6 +20,7 @@ use holdfast_inference::{
     grpc::{ModelStatistics, StatisticDuration, TensorMetadata},
     rest::{HEADER_LENGTH, predictions_json, read_instances, read_request, write_reply},
 };
+use holdfast_models_state::apply::Order;
 use holdfast_tables::Caller;
 use holdfast_tensor::{DataType, Spec};
 use http::{HeaderName, HeaderValue, Method, Response, header};
@@ -53,7 +53,7 @@ const fn operation(
             Some(body)
         },
         reply: Reply::text("application/json", "As defined by the protocol."),
-        refusals: WRITE_PROBLEMS,
+        errors: WRITE_PROBLEMS,
         method,
         run,
     }

@@ -1,10 +1,10 @@
 //! The commands, and how they are applied to the tables.
 
-use crate::{Blob, Changed, Model, Mutant, Role, Share, Version};
+use crate::record::{Blob, Changed, Model, Role, Share, Version};
 use bytes::Bytes;
 use holdfast_planted::planted;
 use holdfast_tables::{
-    Change, Fault, Migration, Schema, Service, SqlError, params,
+    ApplyError, Change, Migration, Schema, SqlError, TableService, params,
     rejection::{Class, CommandError, Rejection},
 };
 use holdfast_units::time::format_seconds;
@@ -20,33 +20,41 @@ const MAX_EARLIER: usize = 100;
 const ORPHAN_SECONDS: i64 = 86_400;
 
 /// The state machine for the model serving tables.
-pub struct Models {
-    /// The planted bug to enable, if any.
-    pub mutant: Option<Mutant>,
-}
+pub struct Models;
 
 /// A command in the Raft log.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Stores a part of a blob.
     Part {
+        /// The hash of the whole blob.
         hash: String,
+        /// The offset of the part.
         start: u64,
+        /// Its content.
         bytes: Bytes,
     },
     /// Appends predictions to the log of a model.
     Page(Page),
     /// Applies an [`Order`] to a model. The order is JSON, so that fields with defaults can be added later.
-    Order { name: String, order: String },
+    Order {
+        /// The model's name.
+        name: String,
+        /// The encoded order.
+        order: String,
+    },
 }
 
 /// A batch of one writer's predictions for one model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Page {
+    /// The model's name.
     pub name: String,
+    /// The id of the writer.
     pub writer: u64,
     /// The sequence number of the first entry.
     pub first: u64,
+    /// The encoded predictions.
     pub entries: Bytes,
 }
 
@@ -54,23 +62,41 @@ pub struct Page {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
+    /// Adds a version.
     Publish {
+        /// Its record.
         version: Version,
-        place: Placing,
+        /// Its role.
+        #[serde(rename = "place")]
+        placement: Placing,
     },
-    Place {
+    /// Gives a version a role.
+    #[serde(rename = "place")]
+    Route {
+        /// The version.
         version: String,
-        place: Placing,
+        /// Its role.
+        #[serde(rename = "place")]
+        placement: Placing,
     },
+    /// Sets or removes an alias.
     Alias {
+        /// The alias.
         alias: String,
+        /// The version that it names, or `None` to remove it.
         version: Option<String>,
     },
+    /// Ends the canary, or else makes the previous version live.
     Rollback,
+    /// Changes the batching and logging settings.
     Tune(Retuning),
+    /// Serves the model again.
     Load,
+    /// Stops serving the model.
     Unload,
+    /// Deletes a version or the model.
     Delete {
+        /// The version, or `None` for the whole model.
         version: Option<String>,
     },
 }
@@ -78,6 +104,7 @@ pub enum Order {
 /// The role to assign to a version.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Placing {
+    /// The role.
     pub role: Role,
     /// The traffic percentage of a canary or shadow; 0 removes the role.
     pub percent: f64,
@@ -96,15 +123,22 @@ impl Placing {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Retuning {
+    /// The maximum number of rows in a batch.
     pub batch_rows: Option<usize>,
+    /// The time for which a request waits for others, in microseconds.
     pub delay_micros: Option<u64>,
+    /// The maximum number of queued requests.
     pub queue: Option<usize>,
+    /// The number of batches that run at once.
     pub instances: Option<usize>,
+    /// The percentage of predictions that are logged.
     pub log_percent: Option<f64>,
+    /// The maximum size of the prediction log.
     pub log_bytes: Option<u64>,
 }
 
 impl Retuning {
+    /// Checks that the values are within their limits.
     pub fn check(&self) -> Result<(), CommandError> {
         let count = |count: Option<usize>| count.map(|count| count as u64);
         let bounds = [
@@ -146,10 +180,15 @@ impl Retuning {
 /// The reason why a command was rejected.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum RegistryError {
+    /// The model or version does not exist.
     Missing(String),
+    /// The command conflicts with the model's state.
     Conflict(String),
+    /// A limit is reached.
     Full(String),
+    /// A part of the file is missing.
     Incomplete,
+    /// The order cannot be decoded.
     Unknown,
 }
 
@@ -179,14 +218,14 @@ impl Rejection for RegistryError {
     }
 }
 
-type Applied<T> = Result<T, Fault<RegistryError>>;
+type Applied<T> = Result<T, ApplyError<RegistryError>>;
 
 fn conflict<T>(detail: String) -> Applied<T> {
-    Err(Fault::Refused(RegistryError::Conflict(detail)))
+    Err(ApplyError::Rejected(RegistryError::Conflict(detail)))
 }
 
 fn full<T>(detail: String) -> Applied<T> {
-    Err(Fault::Refused(RegistryError::Full(detail)))
+    Err(ApplyError::Rejected(RegistryError::Full(detail)))
 }
 
 fn text(value: &impl Serialize) -> String {
@@ -197,11 +236,11 @@ fn seconds(change: &Change<'_>) -> i64 {
     (change.time().as_nanos() / 1_000_000_000) as i64
 }
 
-impl Service for Models {
+impl TableService for Models {
     type Command = Command;
     /// For an order, a JSON-encoded [`Changed`].
     type Outcome = String;
-    type Refusal = RegistryError;
+    type Rejection = RegistryError;
 
     const SCHEMA: Schema = Schema {
         name: "models",
@@ -225,7 +264,7 @@ impl Service for Models {
             Command::Page(page) => self.append(change, &page)?,
             Command::Order { name, order } => {
                 let order = serde_json::from_str(&order);
-                let order = order.map_err(|_| Fault::Refused(RegistryError::Unknown))?;
+                let order = order.map_err(|_| ApplyError::Rejected(RegistryError::Unknown))?;
                 change.concerns(format!("models/{name}"));
                 return Ok(text(&self.execute(change, name, order)?));
             }
@@ -244,7 +283,7 @@ impl Models {
         };
         let sql = "SELECT 1 FROM model_pages WHERE name = ?1 AND writer = ?2 AND first = ?3";
         let known = change.first(sql, params![name, writer, first], |_| Ok(()))?;
-        if known.is_none() || planted!(self.mutant, PageStoredTwice) {
+        if known.is_none() || planted!("page-stored-twice") {
             change.execute(
                 "INSERT INTO model_pages SELECT ?1, coalesce((SELECT max(place) FROM model_pages WHERE name = ?1), 0) + length(?4), ?2, ?3, ?4",
                 params![name, writer, first, &page.entries[..]],
@@ -259,27 +298,19 @@ impl Models {
             ..Model::default()
         });
         if model.is_deleted() && !matches!(order, Order::Publish { .. }) {
-            return Err(Fault::Refused(RegistryError::no_model(&model.name)));
+            return Err(ApplyError::Rejected(RegistryError::no_model(&model.name)));
         }
-        let mut edit = Edit {
-            change,
-            model,
-            mutant: self.mutant,
-        };
+        let mut edit = Edit { change, model };
         let mut added = None;
         let done = match order {
-            Order::Publish {
-                version,
-                place: placement,
-            } => {
+            Order::Publish { version, placement } => {
                 let (version, done) = edit.publish(version, placement)?;
                 added = Some(version);
                 done
             }
-            Order::Place {
-                version,
-                place: placement,
-            } => edit.assign_role(&edit.version(&version)?, placement)?,
+            Order::Route { version, placement } => {
+                edit.assign_role(&edit.version(&version)?, placement)?
+            }
             Order::Alias { alias, version } => edit.alias(alias, version)?,
             Order::Rollback => edit.roll_back()?,
             Order::Tune(tuning) => edit.tune(tuning)?,
@@ -322,13 +353,13 @@ fn trim(change: &Change<'_>, name: &str, bytes: u64) -> Result<(), SqlError> {
 struct Edit<'a, 'b> {
     change: &'a Change<'b>,
     model: Model,
-    mutant: Option<Mutant>,
 }
 
 impl Edit<'_, '_> {
     fn version(&self, named: &str) -> Applied<Version> {
         let number = self.model.resolve(named);
-        let number = number.map_err(|reason| Fault::Refused(RegistryError::Missing(reason)))?;
+        let number =
+            number.map_err(|reason| ApplyError::Rejected(RegistryError::Missing(reason)))?;
         let version = Version::find(**self.change, &self.model.name, number)?;
         Ok(version.expect("a model lists only versions that it has"))
     }
@@ -336,10 +367,10 @@ impl Edit<'_, '_> {
     fn check_stored(&self, blob: &Blob) -> Applied<()> {
         let sql = "SELECT coalesce(sum(length(bytes)), 0) FROM model_blobs WHERE hash = ?1";
         let stored: i64 = self.change.one(sql, [&blob.sha256], |row| row.get(0))?;
-        if stored as u64 == blob.bytes || planted!(self.mutant, PublishedFirst) {
+        if stored as u64 == blob.bytes || planted!("published-first") {
             Ok(())
         } else {
-            Err(Fault::Refused(RegistryError::Incomplete))
+            Err(ApplyError::Rejected(RegistryError::Incomplete))
         }
     }
 
@@ -374,7 +405,7 @@ impl Edit<'_, '_> {
             .sample
             .iter()
             .try_for_each(|sample| self.check_stored(sample))?;
-        if planted!(self.mutant, NumberReused) {
+        if planted!("number-reused") {
             self.model.last_number = self.model.versions.last().copied().unwrap_or(0);
         }
         version.number = version.number.max(self.model.last_number + 1);
@@ -448,7 +479,8 @@ impl Edit<'_, '_> {
     /// Makes a version live. Ends the canary, and any shadow that is no longer comparable.
     fn switch_to(&mut self, version: &Version) -> Applied<String> {
         let mut done = format!("version {} is live", version.number);
-        (self.model.live, self.model.is_unloaded) = (Some(version.number), false);
+        self.model.live = Some(version.number);
+        self.model.is_unloaded = false;
         let canary = self.model.canary.take();
         if let Some(canary) = canary.filter(|canary| canary.version != version.number) {
             done += &format!("; version {} is no longer the canary", canary.version);
@@ -471,9 +503,7 @@ impl Edit<'_, '_> {
 
     fn roll_back(&mut self) -> Applied<String> {
         if let (Some(canary), Some(live)) = (self.model.canary, self.model.live) {
-            self.model
-                .canary
-                .take_if(|_| !planted!(self.mutant, CanaryKept));
+            self.model.canary.take_if(|_| !planted!("canary-kept"));
             let canary = canary.version;
             return Ok(format!(
                 "version {canary} is no longer the canary; version {live} answers all requests"

@@ -174,20 +174,17 @@ fn json<T: DeserializeOwned>(row: &Row<'_>) -> Result<T, SqlError> {
 
 impl Model {
     /// Reads a model, even if it is deleted.
-    #[doc(hidden)]
     pub fn find(reader: Reader<'_>, name: &str) -> Result<Option<Model>, SqlError> {
         reader.first("SELECT record FROM models WHERE name = ?1", [name], json)
     }
 
     /// Reads the models that have changed after a revision, deleted ones included, in the order of their changes.
-    #[doc(hidden)]
     pub fn changed_after(reader: Reader<'_>, revision: u64) -> Result<Vec<Model>, SqlError> {
         let sql = "SELECT record FROM models WHERE revision > ?1 ORDER BY revision LIMIT 200";
         reader.all(sql, [revision as i64], json)
     }
 
     /// Reads models in name order.
-    #[doc(hidden)]
     pub fn after(reader: Reader<'_>, name: &str, limit: usize) -> Result<Vec<Model>, SqlError> {
         reader.all(
             "SELECT record FROM models WHERE name > ?1 AND name IN (SELECT name FROM model_versions) ORDER BY name LIMIT ?2",
@@ -196,13 +193,12 @@ impl Model {
         )
     }
 
-    #[doc(hidden)]
+    /// Returns whether the model has no versions left.
     pub fn is_deleted(&self) -> bool {
         self.versions.is_empty()
     }
 
     /// Returns the versions that have a role or an alias.
-    #[doc(hidden)]
     pub fn routed(&self) -> BTreeSet<u64> {
         let shares = [self.canary, self.shadow].into_iter().flatten();
         let named = self.aliases.values().copied().chain(self.live);
@@ -211,7 +207,6 @@ impl Model {
 
     /// Returns the version that a rollback would make live. Returns `None` if there is a canary, which a rollback only
     /// ends.
-    #[doc(hidden)]
     pub fn rollback_target(&self) -> Option<u64> {
         let mut earlier = self.earlier.iter().rev().copied();
         earlier.find(|version| self.canary.is_none() && Some(*version) != self.live)
@@ -252,14 +247,13 @@ impl Model {
 }
 
 impl Version {
-    #[doc(hidden)]
+    /// Reads one version of a model.
     pub fn find(reader: Reader<'_>, name: &str, number: u64) -> Result<Option<Version>, SqlError> {
         let sql = "SELECT record FROM model_versions WHERE name = ?1 AND number = ?2";
         reader.first(sql, params![name, number as i64], json)
     }
 
     /// Reads the versions of a model, newest first.
-    #[doc(hidden)]
     pub fn all(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
         let sql = "SELECT record FROM model_versions WHERE name = ?1 ORDER BY number DESC";
         reader.all(sql, [name], json)
@@ -329,7 +323,7 @@ impl Changed {
 }
 
 impl Blob {
-    #[doc(hidden)]
+    /// Describes a blob with this content.
     pub fn of(bytes: &[u8]) -> Blob {
         Blob {
             sha256: data_encoding::HEXLOWER.encode(&Sha256::digest(bytes)),
@@ -340,7 +334,6 @@ impl Blob {
 
 impl Version {
     /// Returns whether the record shows that the version ran successfully when it was added.
-    #[doc(hidden)]
     pub fn has_run(&self) -> bool {
         self.is_batched || self.sample.is_some()
     }

@@ -27,7 +27,6 @@ pub fn input() -> Spec {
 /// The way in which the vectors of a text's tokens become one vector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Pooling {
     /// The mean of all tokens.
     Mean,
@@ -42,7 +41,6 @@ pub enum Pooling {
 /// The processing before and after the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct TextSettings {
     /// The pooling method.
     pub pooling: Pooling,

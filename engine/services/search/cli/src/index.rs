@@ -5,14 +5,12 @@ use clap::Args;
 use holdfast_api::{ProblemKind, Typed, percent_encode};
 use holdfast_cli::{
     Connection, Failure,
-    os::{
-        files::{files_within, read_input, real_path},
-        s3::is_url,
-    },
+    os::files::{files_within, read_input, real_path},
     print_json,
 };
 use holdfast_client::{Call, Client, Effect};
 use holdfast_host::Host;
+use holdfast_objects::is_url;
 use holdfast_search::{
     api::{
         Create, CreateRequest, IndexReply, IndexRequest, Put, Show, Writes, WritesReply,
@@ -195,7 +193,7 @@ impl Import<'_> {
             read = format.read_with(name, text, &self.known, &self.arguments.options);
         }
         self.define(read.mappings).await?;
-        read.doubts
+        read.warnings
             .iter()
             .for_each(|warning| self.progress.suspend(|| eprintln!("{name}: {warning}")));
         // A file gets the same ids through any path, and two files with the same name get different ones. A pipe is
@@ -281,8 +279,8 @@ impl Import<'_> {
             .await
         {
             Ok(reply) => {
-                reply.refused.iter().for_each(|rejection| {
-                    self.reject(&locations[rejection.place], &rejection.reason)
+                reply.rejected.iter().for_each(|rejection| {
+                    self.reject(&locations[rejection.position], &rejection.reason)
                 });
                 self.written.created += reply.created;
                 self.written.replaced += reply.replaced;

@@ -2,10 +2,8 @@
 
 use clap::{Args, ValueEnum};
 use holdfast_cli::{Connection, Failure, print_json};
-use holdfast_search::fulltext::{
-    Definition,
-    lucene::{self, Operator, ParseError, Parsed, Parser, Query},
-};
+use holdfast_fulltext::Definition;
+use holdfast_lucene::{Operator, ParseError, Parsed, Parser, Query};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
@@ -48,10 +46,10 @@ enum Syntax {
 impl Parse {
     pub fn run(self, connection: &Connection) -> Result<(), Failure> {
         let (text, notes) = match self.syntax {
-            Syntax::Classic => self.read(lucene::Syntax::Classic)?,
-            Syntax::Simple => self.read(lucene::Syntax::Simple)?,
-            Syntax::Strict => self.read(lucene::Syntax::Strict)?,
-            Syntax::Escape => (lucene::escape(&self.query), Vec::new()),
+            Syntax::Classic => self.read(holdfast_lucene::Syntax::Classic)?,
+            Syntax::Simple => self.read(holdfast_lucene::Syntax::Simple)?,
+            Syntax::Strict => self.read(holdfast_lucene::Syntax::Strict)?,
+            Syntax::Escape => (holdfast_lucene::escape(&self.query), Vec::new()),
         };
         if connection.json {
             return Ok(print_json(&json!({"query": text, "notes": notes}))?);
@@ -61,7 +59,10 @@ impl Parse {
         Ok(())
     }
 
-    fn read(&self, syntax: lucene::Syntax) -> Result<(String, Vec<&'static str>), Failure> {
+    fn read(
+        &self,
+        syntax: holdfast_lucene::Syntax,
+    ) -> Result<(String, Vec<&'static str>), Failure> {
         let analyzer = match self.analyzer.as_str() {
             "std" => "standard".into(),
             "ws" => "whitespace".into(),
@@ -87,7 +88,7 @@ impl Parse {
         let Parsed { query, notes } =
             parsed.map_err(|error| Failure::Incomplete(self.pointing_at(&error)))?;
         Ok(
-            if syntax == lucene::Syntax::Simple && query == Query::of(Vec::new()) {
+            if syntax == holdfast_lucene::Syntax::Simple && query == Query::of(Vec::new()) {
                 (
                     "MatchNoDocsQuery(\"empty string passed to query parser\")".to_owned(),
                     notes,

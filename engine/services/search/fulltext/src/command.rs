@@ -29,7 +29,6 @@ pub enum Command {
 /// A command that requires data version 17 on all replicas. A [`Command`] keeps its meaning, so that old logs replay
 /// identically.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ExtendedCommand {
     /// Like [`Command::Create`], and the fields are indexed with the options that earlier versions ignored.
     Create(String, String),
@@ -69,7 +68,6 @@ pub enum ExtendedCommand {
 
 /// The kinds of stored templates. Each has its own names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum TemplateKind {
     /// The definition of new indexes with matching names. The one with the highest `priority` applies.
     Index,
@@ -83,7 +81,6 @@ pub enum TemplateKind {
 
 /// One step of an atomic change of aliases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum AliasAction {
     /// Adds to the named indexes the alias of this name, with its options as a JSON object.
     Add(String, String, String),
@@ -95,7 +92,6 @@ pub enum AliasAction {
 
 /// A version number that the client maintains, typically in another database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum ExternalVersion {
     /// The document's current version must be lower.
     Newer(u64),
@@ -105,7 +101,6 @@ pub enum ExternalVersion {
 
 /// A write with its options and conditions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ConditionalWrite {
     /// The write.
     pub write: Write,
@@ -130,7 +125,6 @@ impl From<Write> for ConditionalWrite {
 
 /// The options of a [`Write`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct WriteOptions {
     /// The value of `_routing`. An update without one keeps the document's current value.
     pub routing: Option<String>,

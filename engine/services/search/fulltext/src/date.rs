@@ -115,7 +115,6 @@ enum DateError {
     UnsupportedFormat { pattern: String },
 }
 
-/// For the released functions, which return the message.
 impl From<DateError> for String {
     fn from(error: DateError) -> String {
         error.to_string()

@@ -105,7 +105,7 @@ impl Files {
         self.lock()
             .corruption
             .clone()
-            .map(|(file, reason)| SegmentsError::Damaged { file, why: reason })
+            .map(|(file, reason)| SegmentsError::Corrupt { file, reason })
     }
 
     pub fn clear_corruption(&self) {
@@ -124,7 +124,7 @@ impl File {
             )
         });
         let mut shared = self.files.lock();
-        if let Err(SegmentsError::Damaged { file, why: reason }) = &read {
+        if let Err(SegmentsError::Corrupt { file, reason }) = &read {
             shared.corruption = Some((file.clone(), reason));
         }
         let bytes = OwnedBytes::new(read.map_err(io::Error::other)?);

@@ -10,15 +10,13 @@
 
 mod analysis;
 mod command;
-mod compat;
 pub mod date;
 mod definition;
-mod edition;
 mod error;
 mod files;
 pub mod geo;
 mod index;
-mod mutant;
+mod legacy;
 pub mod options;
 mod part;
 mod search;
@@ -30,16 +28,14 @@ pub use command::{
     Action, AliasAction, AliasChange, Command, ConditionalWrite, Done, Effect, ExtendedCommand,
     ExternalVersion, TemplateKind, Write, WriteOptions, Written,
 };
-pub use compat::*;
 pub use definition::{
-    Context, Definition, Encoding, Field, FieldStrategy, ID, Kind, Mismatch, QueryBuilder,
+    Context, Definition, Encoding, Field, FieldStrategy, Format, ID, Kind, Mismatch, QueryBuilder,
     Relation, change_settings, network,
 };
 pub use error::{Error, ErrorKind};
 pub use files::reading;
-pub use holdfast_lucene as lucene;
-pub use index::{IndexInfo, Merge, Merged};
-pub use mutant::Mutant;
+pub use index::{IndexInfo, Merge, Merged, merge_runs};
+pub use legacy::Edition;
 pub use part::Document;
 pub use search::{
     Address, By, Clause, Completion, Explanation, Fragments, Highlighter, Hit, Hits,
@@ -47,14 +43,3 @@ pub use search::{
     Search, Similar, Sort, View, check_cancelled, with_cancellation,
 };
 pub use store::{Absent, Store, StoreOptions};
-
-#[cfg(test)]
-fn seeded() -> proptest::test_runner::Config {
-    use proptest::test_runner::{Config, RngSeed};
-    Config {
-        cases: 5000,
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..Config::default()
-    }
-}

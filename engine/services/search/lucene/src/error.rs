@@ -24,7 +24,6 @@ pub(crate) enum LimitError {
     PatternLength { limit: usize },
 }
 
-/// For the released functions, which return the message.
 impl From<LimitError> for String {
     fn from(error: LimitError) -> String {
         error.to_string()

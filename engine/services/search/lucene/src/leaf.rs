@@ -59,7 +59,7 @@ impl Fuzziness {
 /// Turns the text of a query into the terms of a field.
 pub trait Analysis {
     /// Splits a text into terms, in ascending position order.
-    fn places(&self, text: &str) -> Vec<TermSlot>;
+    fn slots(&self, text: &str) -> Vec<TermSlot>;
 
     /// Applies only character-level normalization, such as lowercasing. Used for patterns and ranges.
     fn normalize(&self, text: &str) -> String;
@@ -129,7 +129,7 @@ fn terms_at(field: &str, mut slots: Vec<(u32, Vec<String>)>, slop: u32) -> Query
         [(_, terms)] if terms.len() == 1 => Test::Term(terms.remove(0)),
         [(_, terms)] => Test::Synonyms(std::mem::take(terms)),
         _ => Test::Phrase(Phrase {
-            places: slots,
+            slots,
             slop,
             ends_open: false,
         }),
@@ -183,13 +183,13 @@ impl Leaf {
         let test = match self {
             Leaf::Words(text) => {
                 let words = analysis
-                    .places(text)
+                    .slots(text)
                     .iter()
                     .map(|slot| slot.query(field))
                     .collect();
                 return Ok(Query::joined(operator.occur(), words));
             }
-            Leaf::Phrase(text, slop) => return Ok(phrases(field, &analysis.places(text), *slop)?),
+            Leaf::Phrase(text, slop) => return Ok(phrases(field, &analysis.slots(text), *slop)?),
             Leaf::Prefix(text) => Test::Prefix(analysis.normalize(text)),
             Leaf::Wildcard(text) => {
                 Test::Wildcard(normalize_unescaped(text, analysis), Case::Exact)

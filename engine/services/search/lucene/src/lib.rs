@@ -8,7 +8,6 @@
 //! Exceeding a limit returns an error that names the limit; nothing is silently truncated.
 
 mod classic;
-mod compat;
 mod error;
 mod leaf;
 mod lexer;
@@ -18,7 +17,6 @@ mod print;
 mod query;
 mod simple;
 
-pub use compat::*;
 pub use error::ParseError;
 pub use leaf::{Analysis, Fuzziness, Leaf, Resolve, TermSlot, Wording};
 pub use parser::{Parsed, Parser, Syntax, escape};

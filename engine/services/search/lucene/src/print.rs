@@ -85,7 +85,7 @@ fn print_end(end: &End, [included, excluded]: [char; 2]) -> (&str, char) {
 
 fn print_phrase(phrase: &Phrase) -> String {
     let mut words = Vec::new();
-    for (position, terms) in &phrase.places {
+    for (position, terms) in &phrase.slots {
         words.resize(words.len().max(*position as usize), "?".to_owned());
         words.push(match &terms[..] {
             [term] => term.clone(),

@@ -114,7 +114,7 @@ impl End {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Phrase {
     /// The positions in ascending order, each with its alternative terms.
-    pub places: Vec<(u32, Vec<String>)>,
+    pub slots: Vec<(u32, Vec<String>)>,
     /// The number of positions by which terms may be moved.
     pub slop: u32,
     /// Whether the terms at the last position are prefixes.
@@ -230,7 +230,7 @@ impl Query {
     /// Counts the leaves. Each word of a phrase counts as one.
     pub fn clauses(&self) -> usize {
         match self {
-            Query::Field(_, Test::Phrase(phrase)) => phrase.places.len(),
+            Query::Field(_, Test::Phrase(phrase)) => phrase.slots.len(),
             Query::All | Query::Nothing | Query::Field(..) => 1,
             Query::Bool { clauses, .. } => clauses.iter().map(|(_, query)| query.clauses()).sum(),
             Query::Best(queries, _) => queries.iter().map(Query::clauses).sum(),

@@ -56,14 +56,16 @@ impl Reader<'_> {
                 _ if rest.starts_with("()")
                     || rest.starts_with("\"\"") && !rest[2..].starts_with('~') =>
                 {
-                    (group.written, length) = (None, 2);
+                    group.written = None;
+                    length = 2;
                 }
                 '(' if depth == MAX_DEPTH => return Err(SyntaxError::too_deep(at)),
                 '(' => {
                     if let Some(close) = self.group_ends[at + 1].filter(|end| *end < bytes.end) {
                         let inner = self.group(at + 1..close, depth + 1)?;
                         group.depth = group.depth.max(inner.depth);
-                        (query, length) = (inner.query, close + 1 - at);
+                        query = inner.query;
+                        length = close + 1 - at;
                     }
                 }
                 '+' | '|' if group.query.is_some() => {

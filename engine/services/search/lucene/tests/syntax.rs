@@ -8,7 +8,7 @@ use proptest::test_runner::{Config, RngSeed};
 struct Words;
 
 impl Analysis for Words {
-    fn places(&self, text: &str) -> Vec<TermSlot> {
+    fn slots(&self, text: &str) -> Vec<TermSlot> {
         let slot = |(position, word): (u32, &str)| TermSlot {
             position,
             wordings: vec![Wording {

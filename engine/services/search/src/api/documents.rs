@@ -64,9 +64,10 @@ pub struct WritesRequest {
 /// A rejected write.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "IndexRefusal")]
-pub struct Refused {
+pub struct RejectedWrite {
     /// The zero-based position of the write in `put` followed by `delete`.
-    pub place: usize,
+    #[serde(rename = "place")]
+    pub position: usize,
     /// The error message.
     pub reason: String,
 }
@@ -84,7 +85,8 @@ pub struct WritesReply {
     /// The number of documents deleted.
     pub deleted: u64,
     /// The rejected writes. All others were applied.
-    pub refused: Vec<Refused>,
+    #[serde(rename = "refused")]
+    pub rejected: Vec<RejectedWrite>,
 }
 
 operations! {
@@ -150,8 +152,8 @@ async fn writes(context: RequestContext<'_>, request: WritesRequest) -> HandlerR
                 reply.replaced += u64::from(written.effect == Effect::Updated);
                 reply.deleted += u64::from(written.effect == Effect::Deleted);
             }
-            Err(SearchError::Index(error)) => reply.refused.push(Refused {
-                place: position,
+            Err(SearchError::Index(error)) => reply.rejected.push(RejectedWrite {
+                position,
                 reason: error.message,
             }),
             Err(SearchError::Node(problem)) if reply.version.is_none() => return Err(problem),

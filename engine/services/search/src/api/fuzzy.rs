@@ -1,10 +1,8 @@
 //! Prefix and typo matching for a search box, in an index whose `_meta` sets `holdfast_fuzzy`.
 
 use super::ranking::is_plain;
-use holdfast_fulltext::{
-    Error, Field, Kind, Search, View,
-    lucene::{Fuzzy, MAX_CLAUSES, Occur, Query, Test},
-};
+use holdfast_fulltext::{Error, Field, Kind, Search, View};
+use holdfast_lucene::{Fuzzy, MAX_CLAUSES, Occur, Query, Test};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

@@ -68,7 +68,7 @@ impl IndexReply {
     }
 
     async fn named(access: IndexAccess<'_>, name: &str) -> Result<IndexReply, SearchError> {
-        match &access.describe(name, Absent::Refused).await?[..] {
+        match &access.describe(name, Absent::Rejected).await?[..] {
             [] => Err(Error::no_index(name).into()),
             [info] => Ok(IndexReply::of(info)),
             _ => Err(format!("[{name}] resolves to more than one index").into()),

@@ -10,12 +10,12 @@ mod words;
 
 use crate::handle::IndexAccess;
 pub use documents::{
-    Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, Refused, Writes, WritesReply,
-    WritesRequest,
+    Delete, DocumentReply, DocumentRequest, Get, GetRequest, Put, RejectedWrite, Writes,
+    WritesReply, WritesRequest,
 };
 use explain::Explain;
 use holdfast_api::{
-    Problem, ProblemKind as P, RequestContext, backend::READ, table::Service, typed_paths,
+    Problem, ProblemKind as P, RequestContext, backend::READ, table::Routes, typed_paths,
 };
 pub use indexes::{
     Create, CreateRequest, Drop, IndexReply, IndexRequest, List, ListReply, ListRequest, Show,
@@ -25,7 +25,7 @@ pub use words::{Complete, CompleteReply, CompleteRequest};
 
 holdfast_api::export_service!(DEFINITION);
 
-const DEFINITION: Service = Service {
+const DEFINITION: Routes = Routes {
     name: "search",
     about: "Full-text search over JSON documents, with Lucene query syntax. Elasticsearch clients use /elasticsearch.",
     paths: typed_paths!("search":
@@ -39,7 +39,7 @@ const DEFINITION: Service = Service {
     ),
     foreign: crate::elastic::PATHS,
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const READ_ERRORS: &[&[P]] = &[&[P::NotFound, P::Compacted, P::InvalidCursor], READ];

@@ -19,10 +19,9 @@ use holdfast_api::{
 };
 use holdfast_fulltext::{
     By, Clause, Definition, Error, Explanation, Field, Fragments, Highlighter, Hit, Key, Kind,
-    Missing, Page, QueryBuilder, Search, Sort, View,
-    lucene::{Operator, ParseError, Parsed, Query, Syntax},
-    options::excerpt,
+    Missing, Page, QueryBuilder, Search, Sort, View, options::excerpt,
 };
+use holdfast_lucene::{Operator, ParseError, Parsed, Query, Syntax};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};

@@ -1,7 +1,8 @@
 //! The ranking that an index declares in `_meta.holdfast`: a boost by popularity, and similarity in meaning.
 
 use crate::elastic::query;
-use holdfast_fulltext::{Address, Clause, Definition, Error, Search, View, lucene::Query};
+use holdfast_fulltext::{Address, Clause, Definition, Error, Search, View};
+use holdfast_lucene::Query;
 use serde::Deserialize;
 use serde_json::{json, value::RawValue};
 use std::{collections::BTreeMap, sync::Arc};

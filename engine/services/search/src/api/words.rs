@@ -3,10 +3,8 @@
 use super::{Facet, READ_ERRORS, access, listed};
 use crate::scopes::READS;
 use holdfast_api::{HandlerResult, RequestContext, operations, table::Operation};
-use holdfast_fulltext::{
-    Error, Field, Kind, View,
-    lucene::{MAX_CLAUSES, Occur, Phrase, Query, Test},
-};
+use holdfast_fulltext::{Error, Field, Kind, View};
+use holdfast_lucene::{MAX_CLAUSES, Occur, Phrase, Query, Test};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -122,7 +120,7 @@ pub(super) fn corrected(view: &View, query: &Query, text: &str) -> Result<Option
             Test::Term(term) => terms.extend([term.as_str()]),
             Test::Phrase(phrase) => terms.extend(
                 phrase
-                    .places
+                    .slots
                     .iter()
                     .flat_map(|(_, terms)| terms)
                     .map(String::as_str),
@@ -187,7 +185,7 @@ pub(super) fn preferring_cjk_words(query: &Query, text: &str) -> Query {
         {
             let slots = vec![(0, vec![last.clone()]), (1, vec![term.clone()])];
             let phrase = Test::Phrase(Phrase {
-                places: slots,
+                slots,
                 slop: 0,
                 ends_open: false,
             });

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::error::SearchError;
 use holdfast_fulltext::{
-    Absent, AliasAction, AliasChange, Command, Error, ErrorKind, ExtendedCommand, IndexInfo,
+    Absent, AliasAction, Error, ErrorKind, ExtendedCommand, IndexInfo,
     date::duration,
     options::{Options, fits},
 };
@@ -137,7 +137,7 @@ impl Action {
         let access = request.access;
         match self {
             Action::Add(indexes, _, options) if options.contains_key("filter") => {
-                let indexes = access.describe(indexes, Absent::Refused).await?;
+                let indexes = access.describe(indexes, Absent::Rejected).await?;
                 let options = Value::from(options.clone());
                 let now = access.now();
                 access
@@ -149,7 +149,7 @@ impl Action {
                     .await
             }
             Action::Remove(indexes, alias, true) => {
-                let indexes = access.describe(indexes, Absent::Refused).await?;
+                let indexes = access.describe(indexes, Absent::Rejected).await?;
                 let exists = indexes
                     .iter()
                     .flat_map(|index| index.aliases.keys())
@@ -162,32 +162,7 @@ impl Action {
         }
     }
 
-    /// Returns the action in the form that all data versions support, if there is one.
-    fn original(&self) -> Option<AliasChange> {
-        let (indexes, alias, takes_writes) = match self {
-            Action::Add(indexes, alias, options)
-                if OPTIONS.iter().all(|name| !options.contains_key(*name)) =>
-            {
-                (
-                    indexes,
-                    alias,
-                    options
-                        .get("is_write_index")
-                        .map(|flag| *flag == true || flag == "true"),
-                )
-            }
-            Action::Remove(indexes, alias, _) => (indexes, alias, None),
-            _ => return None,
-        };
-        Some(AliasChange {
-            indexes: indexes.clone(),
-            alias: alias.clone(),
-            adds: matches!(self, Action::Add(..)),
-            takes_writes,
-        })
-    }
-
-    fn extended(self) -> AliasAction {
+    fn into_command(self) -> AliasAction {
         match self {
             Action::Add(indexes, alias, options) => {
                 AliasAction::Add(indexes, alias, Value::from(options).to_string())
@@ -203,17 +178,11 @@ async fn apply(request: &Request<'_>, body: &Value) -> HandlerResult {
     for action in &actions {
         action.validate(request).await?;
     }
-    match actions.iter().map(Action::original).collect() {
-        Some(changes) => drop(request.access.propose(Command::Alias(changes)).await?),
-        None => {
-            request
-                .access
-                .propose_upgraded(ExtendedCommand::Alias(
-                    actions.into_iter().map(Action::extended).collect(),
-                ))
-                .await?
-        }
-    }
+    let actions = actions.into_iter().map(Action::into_command).collect();
+    request
+        .access
+        .propose_upgraded(ExtendedCommand::Alias(actions))
+        .await?;
     acknowledged()
 }
 
@@ -314,7 +283,7 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
         .as_object_mut()
         .and_then(|members| members.remove("conditions"))
         .unwrap_or_default();
-    let indexes = access.describe(alias, Absent::Refused).await?;
+    let indexes = access.describe(alias, Absent::Rejected).await?;
     let takes_writes = |index: &&IndexInfo| {
         index
             .aliases
@@ -338,7 +307,7 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
         }
         if rolls_over {
             let command = ExtendedCommand::RollOverDataStream(alias.to_owned(), old.name.clone());
-            access.propose_version_29(command).await?;
+            access.propose_upgraded(command).await?;
         }
         format!(".ds-{alias}-{:06}", generation(old) + 1)
     } else {
@@ -347,9 +316,6 @@ pub(super) async fn rollover(request: &Request<'_>, name: Option<&str>) -> Handl
         if rolls_over {
             let actions = move_alias(alias, old, &new);
             let command = ExtendedCommand::Rollover(new.clone(), definition.to_string(), actions);
-            access
-                .require_current_analysis(vec![(new.clone(), definition)])
-                .await?;
             access.propose_upgraded(command).await?;
         }
         new

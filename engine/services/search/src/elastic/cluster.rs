@@ -24,7 +24,11 @@ pub(super) fn info() -> Reply {
 
 /// Reports green if a quorum responds, and fails otherwise.
 pub(super) async fn health(request: &Request<'_>, names: &str) -> HandlerResult {
-    let shards = request.access.describe(names, Absent::Refused).await?.len();
+    let shards = request
+        .access
+        .describe(names, Absent::Rejected)
+        .await?
+        .len();
     Ok(Reply::from(json!({
         "cluster_name": "holdfast", "status": "green", "timed_out": false, "number_of_nodes": 1, "number_of_data_nodes": 1,
         "active_primary_shards": shards, "active_shards": shards, "relocating_shards": 0, "initializing_shards": 0,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 pub(super) async fn create(request: &Request<'_>, name: &str) -> HandlerResult {
     let command = ExtendedCommand::CreateDataStream(name.to_owned());
-    request.access.propose_version_29(command).await?;
+    request.access.propose_upgraded(command).await?;
     acknowledged()
 }
 
@@ -18,7 +18,7 @@ pub(super) async fn delete(request: &Request<'_>, patterns: &str) -> HandlerResu
         );
     }
     let command = ExtendedCommand::DeleteDataStreams(patterns.to_owned());
-    request.access.propose_version_29(command).await?;
+    request.access.propose_upgraded(command).await?;
     acknowledged()
 }
 
@@ -30,7 +30,7 @@ pub(super) fn generation(index: &IndexInfo) -> u64 {
 
 pub(super) async fn list(request: &Request<'_>, patterns: &str) -> HandlerResult {
     let mut streams: BTreeMap<String, Vec<IndexInfo>> = BTreeMap::new();
-    for index in request.access.describe(patterns, Absent::Refused).await? {
+    for index in request.access.describe(patterns, Absent::Rejected).await? {
         let is_listed = |name: &&str| patterns.split(',').any(|pattern| fits(pattern, name));
         if let Some(name) = index.definition.data_stream().filter(is_listed) {
             streams.entry(name.to_owned()).or_default().push(index);

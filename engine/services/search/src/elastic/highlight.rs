@@ -3,9 +3,9 @@
 use super::{query, scope::Scope};
 use holdfast_fulltext::{
     Clause, Definition, Error, ErrorKind, Fragments, Highlighter,
-    lucene::Query,
     options::{Options, fits},
 };
+use holdfast_lucene::Query;
 use serde_json::{Map, Value};
 
 /// The highlighting of the fields that match a pattern.

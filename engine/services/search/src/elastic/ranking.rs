@@ -7,9 +7,9 @@ use super::{
 };
 use holdfast_fulltext::{
     Address, Clause, Error, Hit, Hits, Page, Search, View,
-    lucene::{Occur, Query},
     options::{Options, fits, listed},
 };
+use holdfast_lucene::{Occur, Query};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -16,6 +16,7 @@ use holdfast_fulltext::{
     source::{check_unique_names, members},
 };
 use holdfast_host::Moment;
+use holdfast_text::{Charset, DecodeError, UTF_8};
 use http::header::CONTENT_ENCODING;
 use serde_json::{Map, Value, json};
 use std::io::Read;
@@ -96,7 +97,7 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchEr
         .headers
         .get(CONTENT_ENCODING)
         .is_some_and(|encoding| encoding == "gzip");
-    let mut bytes = if is_compressed && !body.is_empty() {
+    let bytes = if is_compressed && !body.is_empty() {
         decompress(call, body, limit).await?
     } else {
         body.into()
@@ -108,13 +109,11 @@ async fn read_body(call: &mut Call<'_>, limit: usize) -> Result<String, SearchEr
         )
         .into());
     }
-    if bytes.starts_with("\u{feff}".as_bytes()) {
-        bytes.drain(..3);
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let line = error.as_bytes()[..error.utf8_error().valid_up_to()]
-            .split(|byte| *byte == b'\n')
-            .count();
+    holdfast_text::decode_owned(bytes, Charset::Exact(UTF_8)).map_err(|error| {
+        let line = match error {
+            DecodeError::Invalid(line, _) => line,
+            _ => 1,
+        };
         format!("line {line} of the body is not valid UTF-8").into()
     })
 }
@@ -281,7 +280,7 @@ impl<'a> Request<'a> {
     pub async fn names_in(&self, default_states: &str) -> Result<String, SearchError> {
         let indexes = self.indexes_in(default_states).await?;
         // An alias may give access to indexes whose own names do not.
-        if self.absent() == Absent::Refused && self.parameter("expand_wildcards").is_none() {
+        if self.absent() == Absent::Rejected && self.parameter("expand_wildcards").is_none() {
             return Ok(self.names().to_owned());
         }
         Ok(name_list(indexes.iter()))
@@ -295,7 +294,7 @@ impl<'a> Request<'a> {
     /// Returns the names for a pin. Commands reject missing and closed indexes, so these are removed if `ignore_unavailable`
     /// is set. Aliases stay, because they may have filters.
     pub async fn present_names(&self) -> Result<String, SearchError> {
-        if self.absent() == Absent::Refused {
+        if self.absent() == Absent::Rejected {
             return Ok(self.names().to_owned());
         }
         let indexes = self.access.describe(self.names(), Absent::Skipped).await?;
@@ -333,7 +332,7 @@ impl<'a> Request<'a> {
         if self.flag("ignore_unavailable") {
             Absent::Skipped
         } else {
-            Absent::Refused
+            Absent::Rejected
         }
     }
 

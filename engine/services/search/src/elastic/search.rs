@@ -107,7 +107,8 @@ impl Progress {
 
         let is_counted = hits_request.page.counted > 0;
         if let Ok(after) = postcard::from_bytes::<Vec<Key>>(&self.after) {
-            (hits_request.page.after, hits_request.page.counted) = (after, 0);
+            hits_request.page.after = after;
+            hits_request.page.counted = 0;
         } else if self.is_total_bare && is_counted {
             hits_request.page.counted = u64::MAX;
         }
@@ -256,7 +257,7 @@ impl Target {
         let names = Some(options.texts("index")?.join(",")).filter(|names| !names.is_empty());
         let absent = options.choice(
             "ignore_unavailable",
-            &[("true", Absent::Skipped), ("false", Absent::Refused)],
+            &[("true", Absent::Skipped), ("false", Absent::Rejected)],
         )?;
         options.choice("allow_no_indices", &[("true", ())])?;
         if options.get("expand_wildcards").is_some() {

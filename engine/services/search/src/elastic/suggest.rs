@@ -5,9 +5,9 @@ use super::{
 };
 use holdfast_fulltext::{
     Error, Field, Kind, Similar, View,
-    lucene::{Fuzziness, Fuzzy},
     options::{Options, instead},
 };
+use holdfast_lucene::{Fuzziness, Fuzzy};
 use serde_json::{Map, Value, json};
 use std::{
     cmp::Reverse,

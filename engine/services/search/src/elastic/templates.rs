@@ -4,7 +4,7 @@ use super::{
     HandlerResult, Reply, Request, indexes::print_settings, mustache, reply::acknowledged,
     request::search_body, search,
 };
-use crate::{define::validate_new, error::SearchError, versions::Level};
+use crate::{define::validate_new, error::SearchError};
 use holdfast_fulltext::{
     Error, ErrorKind, ExtendedCommand, TemplateKind,
     options::{Options, fits},
@@ -125,9 +125,6 @@ pub(super) async fn put(request: &Request<'_>, kind: TemplateKind, name: &str) -
             .into());
     }
     access.search(move || validate_new(&definition)).await?;
-    if has_data_stream {
-        access.require(Level::Version29).await?;
-    }
     access
         .propose_upgraded(command(kind, name.to_owned(), template.to_string()))
         .await?;

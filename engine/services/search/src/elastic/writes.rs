@@ -277,7 +277,8 @@ impl Scripted {
                 .map_or(0, |(document, _)| document.source.len());
             *added_bytes += source.len().saturating_sub(old_bytes);
         }
-        (write.action, write.if_version) = (action, version);
+        write.action = action;
+        write.if_version = version;
         conditional.options.routing = conditional
             .options
             .routing

@@ -40,7 +40,7 @@ pub(super) fn read<'a>(text: &'a str, index: &str) -> Records<'a> {
     };
     Records {
         mappings: mappings(matching(selected.clone())),
-        doubts: warnings,
+        warnings,
         records: Box::new(matching(selected)),
     }
 }

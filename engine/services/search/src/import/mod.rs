@@ -75,7 +75,7 @@ pub struct Records<'a> {
     /// The mappings of fields that Elasticsearch's dynamic mapping, which uses only the first value, would get wrong.
     pub mappings: BTreeMap<String, Value>,
     /// Warnings about ambiguous values.
-    pub doubts: Vec<String>,
+    pub warnings: Vec<String>,
     /// The documents.
     pub records: Box<dyn Iterator<Item = Record> + Send + 'a>,
 }
@@ -108,7 +108,7 @@ pub fn decode_named(bytes: Vec<u8>, options: &Options) -> Result<Option<String>,
         Ok(text) if text.contains('\n') => Ok(Some(text)),
         Ok(text) => Ok(Some(text.replace('\r', "\n"))),
         Err(Error::Unsupported(..)) => Ok(None),
-        // A binary file whose first bytes resembled UTF-16.
+        // A binary file, or UTF-16 without a byte order mark.
         Err(Error::Decode(_)) if is_binary => Ok(None),
         Err(error) => Err(error.to_string()),
     }
@@ -165,7 +165,7 @@ impl Format {
         };
         if self != Format::Csv {
             let unused = options.reject(&["delimiter", "decimal", "columns"], "JSON or text");
-            read.doubts
+            read.warnings
                 .extend(unused.err().map(|error| error.to_string()));
         }
         read.mappings

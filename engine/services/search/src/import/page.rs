@@ -42,7 +42,7 @@ pub(super) fn read(name: &str, text: &str) -> Records<'static> {
         mappings: mappings
             .map(|(name, mapping)| (name.to_owned(), mapping))
             .into(),
-        doubts: Vec::new(),
+        warnings: Vec::new(),
         records: Box::new(
             [Record {
                 line: 1,

@@ -40,7 +40,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
         };
         return Records {
             mappings: Default::default(),
-            doubts: Vec::new(),
+            warnings: Vec::new(),
             records: Box::new([record].into_iter()),
         };
     }
@@ -89,7 +89,7 @@ pub(super) fn read<'a>(text: &'a str, known: &Known, options: &Options) -> Recor
     });
     Records {
         mappings,
-        doubts: warnings,
+        warnings,
         records: Box::new(records),
     }
 }

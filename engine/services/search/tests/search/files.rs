@@ -88,7 +88,7 @@ fn malformed_or_ambiguous_input_is_reported() {
         ("Title\na,b\nc,d", "line 1"),
     ] {
         assert!(
-            Format::Csv.read("a", table, &Known::default()).doubts[0].contains(doubt),
+            Format::Csv.read("a", table, &Known::default()).warnings[0].contains(doubt),
             "{table}"
         );
     }

@@ -2,13 +2,9 @@
 
 use crate::{Random, elastic, items, put_all, text};
 use holdfast_fixtures::{Engine, public, skip};
-use holdfast_search::{
-    fulltext::{
-        Definition,
-        lucene::{Case, Operator, Parser, Pattern, Syntax},
-    },
-    import::decode,
-};
+use holdfast_fulltext::Definition;
+use holdfast_lucene::{Case, Operator, Parser, Pattern, Syntax};
+use holdfast_search::import::decode;
 use serde_json::{Value, json};
 use std::{
     assert_matches, fs,

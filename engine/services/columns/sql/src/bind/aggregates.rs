@@ -77,7 +77,8 @@ impl<'a> Planner<'a> {
         let before = scope.subqueries.len();
         let (mut over, mut arguments) = self.over(function, window)?;
         let scope = self.scope();
-        (scope.windows, scope.sets) = (windows, sets);
+        scope.windows = windows;
+        scope.sets = sets;
         if aggregates.is_some() {
             scope.aggregates = aggregates;
             scope

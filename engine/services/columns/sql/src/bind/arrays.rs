@@ -9,9 +9,9 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
-    eval::Syntax,
     expr::{Comparison, Expr, Kind, Op},
     list,
+    pattern::Syntax,
     plan::{Aggregate, Fold, Plan},
 };
 use sqlparser::ast::{self, AccessExpr, Subscript};

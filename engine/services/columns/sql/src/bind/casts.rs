@@ -3,7 +3,7 @@
 use super::{Planner, build::function_call, coerce::is_untyped};
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
-    eval::{can_cast, cast_value},
+    convert::{can_cast, cast_value},
     expr::{Expr, Kind, Op},
     input::{has_own_syntax, interval},
     parse::type_of,

@@ -3,7 +3,7 @@
 use super::{Planner, build::function_call};
 use crate::{
     ErrorKind, Field, Result, SqlType, Subtype, Type, Value,
-    eval::cast_value,
+    convert::cast_value,
     expr::{Comparison, Expr, Kind, Op},
     quote,
 };

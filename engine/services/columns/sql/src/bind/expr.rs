@@ -11,9 +11,10 @@ use super::{
 };
 use crate::{
     Error, ErrorKind, Result, SqlType, Type, Value,
-    eval::{Syntax, can_cast},
+    convert::can_cast,
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
     parse::type_of,
+    pattern::Syntax,
     text::from_hex,
 };
 use sqlparser::ast::{self, BinaryOperator, CastKind, TrimWhereField, UnaryOperator};

@@ -5,8 +5,8 @@ use crate::{
     Error, ErrorKind, Result, Type,
     error::MISPLACED,
     expr::{Expr, Id, Var},
-    plan::{Aggregate, Plan},
-    shared::{Shared, is_random},
+    optimize::optimize_and_estimate,
+    plan::{Aggregate, Plan, Shared, is_random},
 };
 use sqlparser::ast::{self, GroupByExpr, GroupByWithModifier};
 use std::collections::BTreeSet;
@@ -271,7 +271,12 @@ fn share_if_random(mut plan: Plan) -> Plan {
         return plan;
     }
     let columns = plan.outputs();
-    let shared = Shared::new("for grouping sets".into(), plan, columns.clone());
+    let shared = Shared::new(
+        "for grouping sets".into(),
+        plan,
+        columns.clone(),
+        optimize_and_estimate,
+    );
     shared.add_use(true);
     Plan::Shared(shared.into(), columns)
 }

@@ -82,12 +82,6 @@ pub trait Catalog {
     fn listed(&self) -> Vec<(Name, i64, u64)> {
         Vec::new()
     }
-
-    /// Not used.
-    #[deprecated(note = "catalogue tables are planned like any other table")]
-    fn is_always_empty(&self, _name: &Name) -> bool {
-        false
-    }
 }
 
 /// A reference to an earlier version of a table.

@@ -3,10 +3,10 @@
 use super::{Planner, build::function_call, coerce::is_untyped, numbers::numbers};
 use crate::{
     Error, ErrorKind, Result, Subtype, Type, Value,
-    eval::{Pattern, Syntax},
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
     input::interval,
     parse::{DISTINCT, NOT_DISTINCT},
+    pattern::{Pattern, Syntax},
     time::Interval,
 };
 use sqlparser::ast::BinaryOperator;

@@ -15,7 +15,6 @@ use sqlparser::ast;
 
 /// The rules for the new rows of a table.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct TableRules {
     /// The qualified name of the table.
     pub name: Name,
@@ -29,7 +28,6 @@ pub struct TableRules {
 
 /// The rules for the values of a column.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ColumnRules {
     /// The name and type.
     pub field: Field,

@@ -38,7 +38,6 @@ impl<'c> View<'c> {
     }
 
     /// Sets the query that is used instead if ClickHouse's `FINAL` follows the name.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_final(mut self, sql: String) -> View<'c> {
         self.final_sql = Some(sql);
@@ -69,7 +68,8 @@ impl Planner<'_> {
     }
 
     fn resume(&mut self, inner: Planner<'_>) {
-        (self.names, self.relations) = (inner.names, inner.relations);
+        self.names = inner.names;
+        self.relations = inner.relations;
     }
 
     pub(super) fn expand(&mut self, view: &View<'_>) -> Result<Bound> {

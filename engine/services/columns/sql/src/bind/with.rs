@@ -4,10 +4,11 @@ use super::{Bound, MAX_DEPTH, Planner, clauses::check_query, invalid, query::wit
 use crate::{
     ErrorKind, Field, Name, Result, Table, Type,
     expr::{Expr, Var},
+    optimize::optimize_and_estimate,
     parse::SCALAR_QUOTE,
-    plan::{Plan, Recursive},
+    plan::{Plan, Recursive, Shared},
     quote,
-    shared::{Shared, WorkingTable},
+    working_table::WorkingTable,
 };
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::sync::Arc;
@@ -102,7 +103,12 @@ impl<'a> Planner<'a> {
                     return Ok(bound);
                 }
                 let (names, columns): (Vec<String>, _) = bound.columns.into_iter().unzip();
-                let shared = Arc::new(Shared::new(name, bound.plan, columns));
+                let shared = Arc::new(Shared::new(
+                    name,
+                    bound.plan,
+                    columns,
+                    optimize_and_estimate,
+                ));
                 if shared.depth > MAX_PLAN_DEPTH {
                     return Err(ErrorKind::Limit.because("the chain of WITH queries is too long"));
                 }

@@ -19,7 +19,6 @@ use sqlparser::ast;
 
 /// The plan of a [`Write`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct WritePlan {
     /// The query. [`split`](Self::split) interprets its rows, each of which counts as an affected row.
     pub query: Query,
@@ -29,7 +28,6 @@ pub struct WritePlan {
 
 /// The effects of a batch of affected rows.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Written {
     /// The ids of the rows to delete. An id that occurs twice in a statement is an error.
     pub deleted: Vec<u64>,

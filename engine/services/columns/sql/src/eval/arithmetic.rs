@@ -1,8 +1,9 @@
 //! Checked arithmetic, which fails where the Polars kernels would wrap around.
 
-use super::both_valid;
-use crate::{Array, Builder, Error, ErrorKind, Result, Type, Value, expr::Arithmetic};
-use polars_arrow::array::PrimitiveArray;
+use crate::{
+    Array, Bitmap, Builder, Result, Type, Value, expr::Arithmetic, numeric::division_by_zero,
+};
+use polars_arrow::{array::PrimitiveArray, compute::utils::combine_validities_and};
 
 /// Applies an operation to two slices, either of which may be a constant. Also returns whether it failed for any row.
 fn zip<T: Copy + Default>(
@@ -30,10 +31,6 @@ fn gather<T: Copy + Default>(results: impl ExactSizeIterator<Item = (T, bool)>) 
         has_failed |= fails;
     }
     (all, has_failed)
-}
-
-pub(crate) fn division_by_zero() -> Error {
-    ErrorKind::Division.because("division by zero")
 }
 
 pub(super) fn compute(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> Result<Array> {
@@ -118,13 +115,33 @@ fn row_by_row(op: Arithmetic, this: &Array, other: &Array, ty: Type) -> Result<A
     Ok(results.finish())
 }
 
-/// Divides by a positive number, and rounds half away from zero.
-pub(crate) fn round_division(number: i128, divisor: i128) -> i128 {
-    let rest = (number % divisor).abs();
-    number / divisor
-        + if rest >= divisor - rest {
-            number.signum()
-        } else {
-            0
+/// Returns the combined validity of two arrays, either of which may be a constant.
+pub(super) fn both_valid(this: &Array, other: &Array) -> Option<Bitmap> {
+    let rows = this.len().max(other.len());
+    let spread = |array: &Array| {
+        array.validity().map(|valid| {
+            if valid.len() == rows {
+                valid.clone()
+            } else {
+                Bitmap::new_zeroed(rows)
+            }
+        })
+    };
+    combine_validities_and(spread(this).as_ref(), spread(other).as_ref())
+}
+
+/// Rejects infinite dates and timestamps, which can only be stored, compared and cast.
+pub(super) fn check_finite(array: &Array, ty: Type, operation: &str) -> Result<()> {
+    match (array, ty.infinity()) {
+        (Array::Int(numbers), Some(infinity))
+            if numbers
+                .non_null_values_iter()
+                .any(|number| i128::from(number).abs() == infinity) =>
+        {
+            Err(crate::Error::unsupported(format!(
+                "{operation} of an infinite {ty}"
+            )))
         }
+        _ => Ok(()),
+    }
 }

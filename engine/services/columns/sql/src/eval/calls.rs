@@ -1,6 +1,6 @@
 //! Calls scalar functions, which take one row at a time.
 
-use super::{MAX_TEXT_BYTES, check_finite};
+use super::arithmetic::check_finite;
 use crate::{
     Array, Batch, Builder, ErrorKind, ExternalFunction, Result, Type, Value,
     expr::Expr,
@@ -10,6 +10,9 @@ use crate::{
 use polars_arrow::array::{BinaryViewArray, MutableBinaryViewArray, PrimitiveArray};
 use polars_compute::min_max::MinMaxKernel;
 use std::borrow::Cow;
+
+/// The maximum number of bytes of text that a function may return for one batch.
+pub(crate) const MAX_TEXT_BYTES: usize = 256 << 20;
 
 /// Returns the result of a function for each row, passed through `convert`, which must treat each row by itself.
 pub(super) fn call(

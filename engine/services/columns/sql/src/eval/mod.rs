@@ -1,28 +1,24 @@
 //! Evaluates expressions over a batch. A single-row result represents a constant for all rows.
 
 mod arithmetic;
+mod build;
 mod calls;
 mod cast;
-mod pattern;
-mod posix;
 
 use crate::{
     Array, Batch, Bitmap, Builder, ErrorKind, Result, Subtype, Type, Value,
     array::ViewCache,
     bits,
+    convert::cast_value,
     expr::{Arithmetic, Comparison, Expr, Kind, Op},
 };
-pub(crate) use arithmetic::{division_by_zero, round_division};
-pub use cast::cast;
-pub(crate) use cast::{can_cast, cast_value};
-pub(crate) use pattern::{Pattern, Syntax, regex};
+use arithmetic::{both_valid, check_finite};
+pub use build::cast;
+pub(crate) use calls::MAX_TEXT_BYTES;
 use polars_arrow::{array::PrimitiveArray, compute::utils::combine_validities_and};
 use polars_compute::comparisons::{TotalEqKernel, TotalOrdKernel};
-pub(crate) use posix::{Groups, Posix};
 use std::sync::atomic::Ordering;
 
-/// The maximum number of bytes of text that a function may return for one batch.
-pub(crate) const MAX_TEXT_BYTES: usize = 256 << 20;
 /// The maximum length of an `IN` list that is searched linearly.
 const SHORT_LIST: usize = 6;
 
@@ -247,21 +243,6 @@ fn tested(argument: &Array, result: Bitmap) -> Array {
     Array::bools(result).with_validity(argument.validity().cloned())
 }
 
-/// Returns the combined validity of two arrays, either of which may be a constant.
-fn both_valid(this: &Array, other: &Array) -> Option<Bitmap> {
-    let rows = this.len().max(other.len());
-    let spread = |array: &Array| {
-        array.validity().map(|valid| {
-            if valid.len() == rows {
-                valid.clone()
-            } else {
-                Bitmap::new_zeroed(rows)
-            }
-        })
-    };
-    combine_validities_and(spread(this).as_ref(), spread(other).as_ref())
-}
-
 /// Evaluates `AND` or `OR` with SQL's three-valued logic.
 fn logic(op: &Op, arguments: &[Expr], batch: &Batch) -> Result<Array> {
     let mut decided = Bitmap::new_zeroed(batch.rows);
@@ -433,21 +414,5 @@ fn among(array: &Array, ty: Type, values: &[Value]) -> Bitmap {
                     .is_ok()
             })
             .collect(),
-    }
-}
-
-/// Rejects infinite dates and timestamps, which can only be stored, compared and cast.
-fn check_finite(array: &Array, ty: Type, operation: &str) -> Result<()> {
-    match (array, ty.infinity()) {
-        (Array::Int(numbers), Some(infinity))
-            if numbers
-                .non_null_values_iter()
-                .any(|number| i128::from(number).abs() == infinity) =>
-        {
-            Err(crate::Error::unsupported(format!(
-                "{operation} of an infinite {ty}"
-            )))
-        }
-        _ => Ok(()),
     }
 }

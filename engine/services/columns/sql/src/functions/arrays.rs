@@ -1,15 +1,16 @@
 //! Array and map functions. The planner gives their arguments a common element type, and refines their results.
 
 use super::{
-    ANY, ARRAY, Call, Function, INT, ParameterType, TEXT, bounded, function, invalid,
+    definition::{ANY, ARRAY, Call, Function, INT, ParameterType, TEXT, function, invalid},
     texts::flagged,
 };
 use crate::{
     Result, Subtype,
     Type::{self, Bool, Bytes, Int32, Int64, Text},
     Value,
-    eval::cast_value,
+    convert::cast_value,
     list,
+    value::bounded,
 };
 use std::collections::BTreeSet;
 

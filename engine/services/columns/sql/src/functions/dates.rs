@@ -1,6 +1,8 @@
 //! Date and time functions.
 
-use super::{Call, FLOAT, Function, INT, INTERVAL, ParameterType, TEXT, function, invalid};
+use super::definition::{
+    Call, FLOAT, Function, INT, INTERVAL, ParameterType, TEXT, function, invalid,
+};
 use crate::{
     Error, Result, Subtype,
     Type::{self, Date, Int64, Text, Timestamp, TimestampTz},
@@ -353,7 +355,8 @@ fn to_char(call: &mut Call) -> Result<Value> {
     while let Some(first) = rest.chars().next() {
         if let Some(quoted) = rest.strip_prefix('"') {
             let (text, after) = quoted.split_once('"').unwrap_or((quoted, ""));
-            (result, rest) = (result + text, after);
+            result += text;
+            rest = after;
         } else if !first.is_ascii_alphabetic()
             || first == 'T' && !rest.starts_with("TZ") && !rest.starts_with("TM")
         {

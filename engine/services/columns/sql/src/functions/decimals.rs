@@ -1,8 +1,10 @@
 //! Decimal quotients and products that need rounding. They are computed in 256 bits.
 
-use super::{Call, Function, ParameterType, function};
+use super::definition::{Call, Function, ParameterType, function};
 use crate::{
-    Result, Subtype, Type, Value, eval::division_by_zero, numeric::scales, scale::untagged,
+    Result, Subtype, Type, Value,
+    numeric::{division_by_zero, scales},
+    scale::untagged,
     types::power,
 };
 use ethnum::I256;

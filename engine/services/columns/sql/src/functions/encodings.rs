@@ -1,10 +1,11 @@
 //! Hashes and encodings of bytes.
 
-use super::{Call, FLOAT, Function, ParameterType, TEXT, function, invalid, texts::bounded};
+use super::definition::{Call, FLOAT, Function, ParameterType, TEXT, function, invalid};
 use crate::{
     Error, ErrorKind, Result,
     Type::{Bytes, Text, Uuid},
     Value,
+    value::bounded,
 };
 use data_encoding::{BASE64, Encoding, HEXLOWER_PERMISSIVE};
 use sha2::{Digest, Sha256};

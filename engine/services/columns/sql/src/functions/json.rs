@@ -1,12 +1,13 @@
 //! JSON functions. They read and return `json`; the planner normalizes the results of the `jsonb` variants.
 
-use super::{ANY, Call, Function, ParameterType, TEXT, TEXTS, bounded, function, invalid};
+use super::definition::{ANY, Call, Function, ParameterType, TEXT, TEXTS, function, invalid};
 use crate::{
     Result, SqlType,
     Type::{self, Bool, Int32, Text},
     Value,
     json::{self, Json},
     list,
+    value::bounded,
 };
 use std::borrow::Cow;
 
@@ -23,7 +24,7 @@ pub(super) const ALL: &[Function] = &[
         json::sort_key(&c.values[0])
     }),
     function(":to_json", &[ANY], Type::Json, |c| {
-        json::of_value(c.sql_type(0), &c.values[0]).map(Value::from)
+        list::in_json(c.sql_type(0), &c.values[0]).map(Value::from)
     })
     .keeping_scale()
     .taking_nulls(),

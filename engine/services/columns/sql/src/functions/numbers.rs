@@ -1,11 +1,12 @@
 //! Numeric functions.
 
-use super::{Call, FLOAT, Function, INT, ParameterType, function, invalid};
+use super::definition::{Call, FLOAT, Function, INT, ParameterType, function, invalid};
 use crate::{
     Result,
     Type::{self, Bool, Float64, Int32, Int64},
     Value,
-    eval::{cast_value, round_division},
+    convert::cast_value,
+    numeric::round_division,
     scale::untagged,
     types::power,
 };

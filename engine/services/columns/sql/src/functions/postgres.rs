@@ -1,8 +1,11 @@
 //! The functions that only PostgreSQL's dialect has, or that differ in it.
 
 use super::{
-    ANY, ARRAY, Call, FLOAT, Function, INT, ParameterType, TEXT, TEXTS, bounded, dates, function,
-    invalid, numbers::defined,
+    dates,
+    definition::{
+        ANY, ARRAY, Call, FLOAT, Function, INT, ParameterType, TEXT, TEXTS, function, invalid,
+    },
+    numbers::defined,
 };
 use crate::{
     Error, Result,
@@ -11,6 +14,7 @@ use crate::{
     input::{Zone, interval::unit_name},
     json, list,
     time::{DAY, HOUR, Interval, JULIAN_EPOCH, MINUTE, SECOND, civil, first_of},
+    value::bounded,
     zone_names::unknown,
 };
 use sha2::{Digest, Sha224, Sha384, Sha512};
@@ -41,7 +45,7 @@ pub(super) const ALL: &[Function] = &[
         let unit = c.values[1].int();
         Ok(match c.values[0] {
             Value::Int(time) if !c.result.is_infinite(time) => {
-                Value::Int(origin + crate::eval::round_division(time - origin, unit) * unit)
+                Value::Int(origin + crate::numeric::round_division(time - origin, unit) * unit)
             }
             _ => c.values[0].clone(),
         })
@@ -363,7 +367,7 @@ fn json_object(call: &mut Call) -> Result<Value> {
         Ok(format!(
             "{} : {}",
             json::quoted(&key.text()),
-            json::of_value(Text.into(), value)?
+            list::in_json(Text.into(), value)?
         ))
     };
     let members = keys

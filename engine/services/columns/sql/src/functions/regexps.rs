@@ -1,12 +1,12 @@
 //! PostgreSQL's functions for regular expressions. The first two arguments are the text and the pattern.
 
-use super::{Call, Function, INT, TEXT, bounded, function, invalid};
+use super::definition::{Call, Function, INT, TEXT, function, invalid};
 use crate::{
     Result, Subtype,
     Type::{Bool, Int32, Text},
-    Value,
-    eval::{Groups, Posix},
-    list,
+    Value, list,
+    pattern::{Groups, Posix},
+    value::bounded,
 };
 use std::{ops::Range, rc::Rc};
 

@@ -1,11 +1,11 @@
 //! Formats numbers, and parses dates, according to a template.
 
-use super::{Call, Function, INT, ParameterType, TEXT, function, invalid};
+use super::definition::{Call, Function, INT, ParameterType, TEXT, function, invalid};
 use crate::{
     Error, Result,
     Type::{self, Text, Timestamp},
     Value,
-    eval::cast_value,
+    convert::cast_value,
     excerpt,
     time::{self, DAY, HOUR, MINUTE, MONTHS, SECOND},
 };
@@ -35,7 +35,7 @@ pub(super) const ALL: &[Function] = &[
         if bytes.abs() < 10 << 10 {
             return Ok(format!("{bytes} bytes").into());
         }
-        let in_units = |power: usize| crate::eval::round_division(bytes, 1 << (10 * power));
+        let in_units = |power: usize| crate::numeric::round_division(bytes, 1 << (10 * power));
         let power = (1..5)
             .find(|power| in_units(*power).abs() < 10 << 10)
             .unwrap_or(5);
@@ -185,7 +185,8 @@ fn read_timestamp(text: &str, written: &str) -> Result<Option<i64>> {
     while let Some(first) = template.chars().next() {
         if let Some(quoted) = template.strip_prefix('"') {
             let (literal, rest) = quoted.split_once('"').unwrap_or((quoted, ""));
-            (text, template) = (text.strip_prefix(literal).unwrap_or(text), rest);
+            text = text.strip_prefix(literal).unwrap_or(text);
+            template = rest;
         } else if !first.is_alphanumeric() {
             let is_separator = |letter: char| !letter.is_alphanumeric();
             text = text.strip_prefix(is_separator).unwrap_or(text).trim_start();

@@ -1,17 +1,15 @@
 //! String functions. Positions count characters, starting at 1.
 
-use super::{Call, Function, INT, ParameterType, TEXT, function, invalid};
+use super::definition::{Call, Function, INT, ParameterType, TEXT, function, invalid};
 use crate::{
     Condition, ErrorKind, Result, SqlType,
     Type::{self, Bool, Int32, Text},
     Value,
-    eval::{Pattern, Syntax},
+    pattern::{Pattern, Syntax},
+    value::bounded,
 };
 
 use std::collections::BTreeMap;
-
-/// The maximum length of a string that a function builds from shorter ones.
-const MAX_BYTES: usize = 64 << 20;
 
 pub(super) const ALL: &[Function] = &[
     function("lower lcase lowerutf8", &[TEXT], Text, |c| {
@@ -209,16 +207,6 @@ pub(super) fn quote_ident(name: &str) -> String {
 
 fn count(text: &str) -> i64 {
     text.chars().count() as i64
-}
-
-pub(crate) fn bounded(bytes: usize) -> Result<()> {
-    if bytes <= MAX_BYTES {
-        Ok(())
-    } else {
-        Err(ErrorKind::Limit.because(format!(
-            "the resulting string would exceed {MAX_BYTES} bytes"
-        )))
-    }
 }
 
 fn octet_length(call: &mut Call) -> Result<Value> {

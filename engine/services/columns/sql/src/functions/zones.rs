@@ -1,6 +1,9 @@
 //! Operations on `timestamptz` in the session's time zone, whose name is the first argument.
 
-use super::{Function, INTERVAL, ParameterType, TEXT, dates::truncate, function};
+use super::{
+    dates::truncate,
+    definition::{Function, INTERVAL, ParameterType, TEXT, function},
+};
 use crate::{
     Type::{Text, Timestamp, TimestampTz},
     Value,

@@ -1,6 +1,6 @@
 //! Parses dates and times by the rules in appendix B of PostgreSQL's manual, with the month before the day.
 
-use super::{split_fraction, take_while, unsigned};
+use super::scan::{split_fraction, take_while, unsigned};
 use crate::{
     Result, SessionZone, Type,
     time::{self, DAY, HOUR, JULIAN_EPOCH, MINUTE, MONTHS, SECOND, WEEKDAYS},
@@ -171,7 +171,9 @@ impl Fields {
 
     fn set_date(&mut self, date: i64) {
         let (year, month, day) = time::civil(date);
-        (self.year, self.month, self.day) = (Some(year), Some(month), Some(day));
+        self.year = Some(year);
+        self.month = Some(month);
+        self.day = Some(day);
     }
 
     /// Reads the next token.

@@ -1,6 +1,6 @@
 //! Parses intervals in PostgreSQL's own form, that of the SQL standard, and that of ISO 8601.
 
-use super::{split_fraction, take_while, unsigned};
+use super::scan::{split_fraction, take_while, unsigned};
 use crate::{
     Value,
     time::{DAY, HOUR, Interval, MINUTE, SECOND},
@@ -212,7 +212,7 @@ impl Parts {
             _ => {
                 let unit = 10i128.pow(6u32.saturating_sub(scale));
                 Parts {
-                    micros: crate::eval::round_division(self.micros, unit) * unit,
+                    micros: crate::numeric::round_division(self.micros, unit) * unit,
                     ..self
                 }
             }

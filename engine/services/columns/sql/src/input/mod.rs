@@ -2,8 +2,10 @@
 
 mod datetime;
 pub(crate) mod interval;
+mod scan;
 
 pub(crate) use datetime::Zone;
+pub(crate) use scan::take_while;
 
 use crate::{ErrorKind, Result, SessionZone, Type, Value, excerpt, text::from_hex};
 
@@ -14,7 +16,6 @@ pub(crate) fn has_own_syntax(ty: Type) -> bool {
 
 impl SessionZone {
     /// Parses a value as [`read`](Self::read) does, in all the forms that PostgreSQL accepts.
-    #[doc(hidden)]
     pub fn read_postgres(&self, ty: Type, text: &str) -> Result<Value> {
         let value = match ty {
             _ if !has_own_syntax(ty) => return ty.read(text),
@@ -65,32 +66,5 @@ pub(crate) fn unescape_bytes(text: &str) -> Option<Vec<u8>> {
         };
         bytes.push(byte);
         rest = &rest[length..];
-    }
-}
-
-/// Splits off the longest prefix whose characters all satisfy a predicate.
-pub(crate) fn take_while<'t>(text: &mut &'t str, predicate: impl Fn(char) -> bool) -> &'t str {
-    let (prefix, rest) =
-        text.split_at(text.find(|letter| !predicate(letter)).unwrap_or(text.len()));
-    *text = rest;
-    prefix
-}
-
-/// Parses digits without a sign.
-fn unsigned(digits: &str) -> Option<i64> {
-    digits
-        .bytes()
-        .all(|digit| digit.is_ascii_digit())
-        .then(|| digits.parse().ok())?
-}
-
-/// Splits a number at its decimal point. Returns the digits before it, and the value of the others.
-fn split_fraction(number: &str) -> Option<(&str, f64)> {
-    match number.find('.') {
-        Some(point) if point + 1 < number.len() => {
-            Some((&number[..point], number[point..].parse().ok()?))
-        }
-        Some(point) => Some((&number[..point], 0.0)),
-        None => Some((number, 0.0)),
     }
 }

@@ -15,7 +15,7 @@ pub(super) const USUAL: f64 = 0.25;
 const GENERATED: f64 = 100.0;
 
 fn sample(table: &Table) -> impl Iterator<Item = usize> {
-    let row_groups = table.rows.pieces();
+    let row_groups = table.rows.row_groups();
     let count = row_groups.min(SAMPLE);
     (0..count).map(move |at| at * (row_groups - 1) / (count - 1).max(1))
 }
@@ -24,14 +24,14 @@ fn table_rows(table: &Table) -> f64 {
     let sampled = sample(table)
         .map(|row_group| table.rows.rows(row_group))
         .sum::<usize>();
-    let row_groups = table.rows.pieces();
+    let row_groups = table.rows.row_groups();
     sampled as f64 * row_groups as f64 / row_groups.clamp(1, SAMPLE) as f64
 }
 
 /// Returns the minimum and maximum of an integer column in the sample.
 fn span(table: &Table, column: usize) -> Option<(f64, f64)> {
     let zones = sample(table).filter_map(|row_group| table.rows.zone(row_group, column));
-    let spans = zones.filter_map(|zone| match (zone.least, zone.most) {
+    let spans = zones.filter_map(|zone| match (zone.min, zone.max) {
         (Value::Int(min), Value::Int(max)) => Some((min as f64, max as f64)),
         _ => None,
     });

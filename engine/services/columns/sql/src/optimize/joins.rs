@@ -1,6 +1,6 @@
 //! Greedy ordering of inner joins: repeatedly joins the two inputs with the smallest estimated result.
 
-use super::{conjuncts, estimate, push};
+use super::{conjuncts::conjuncts, estimate};
 use crate::{
     expr::{Expr, Id},
     plan::{JoinKind, Plan},
@@ -25,7 +25,8 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
     }
 }
 
-pub(super) fn order(plan: Plan, above: Vec<Expr>) -> Plan {
+/// Orders the inner joins at the top of a plan. `push` optimizes each input, given the conditions on it alone.
+pub(super) fn order(plan: Plan, above: Vec<Expr>, push: fn(Plan, Vec<Expr>) -> Plan) -> Plan {
     let mut plans = Vec::new();
     let mut conditions = Vec::new();
     flatten(plan, &mut plans, &mut conditions);

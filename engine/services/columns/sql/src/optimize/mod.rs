@@ -1,13 +1,14 @@
 //! Predicate pushdown and join ordering.
 
+mod conjuncts;
 mod estimate;
 mod joins;
 
 use crate::{
-    Value,
-    expr::{Expr, Id, Op, Var},
+    expr::{Expr, Id, Var},
     plan::{Join, JoinKind, Plan},
 };
+use conjuncts::conjuncts;
 pub(crate) use estimate::rows as estimated_rows;
 use std::collections::BTreeSet;
 
@@ -17,6 +18,13 @@ const MAX_MOVED_PARTS: usize = 2000;
 
 pub(crate) fn optimize(plan: Plan) -> Plan {
     push(plan, Vec::new())
+}
+
+/// Returns the optimized plan and its estimated number of rows.
+pub(crate) fn optimize_and_estimate(plan: Plan) -> (Plan, f64) {
+    let plan = optimize(plan);
+    let rows = estimated_rows(&plan);
+    (plan, rows)
 }
 
 /// Pushes conditions down into `plan`. The result produces the rows for which all of them hold.
@@ -89,7 +97,7 @@ fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
             Plan::Unnest(unnest).filter(above)
         }
         Plan::Join(join) if join.kind == JoinKind::Inner => {
-            joins::order(Plan::Join(join), conditions)
+            joins::order(Plan::Join(join), conditions, push)
         }
         Plan::Join(join) => outer_join(*join, conditions),
         mut other => {
@@ -127,42 +135,6 @@ fn through(
         }
     }
     (below, above)
-}
-
-/// Splits conditions into conjuncts, also factoring out terms common to all branches of an `OR`.
-fn conjuncts(conditions: Vec<Expr>) -> Vec<Expr> {
-    let split = |condition: Expr, op| {
-        let mut parts = Vec::new();
-        condition.split(&op, &mut parts);
-        parts
-    };
-    let mut all = Vec::new();
-    for condition in conditions
-        .into_iter()
-        .flat_map(|condition| split(condition, Op::And))
-    {
-        let mut branches: Vec<Vec<Expr>> = split(condition, Op::Or)
-            .into_iter()
-            .map(|branch| split(branch, Op::And))
-            .collect();
-        let is_shared = |part: &&Expr| branches.iter().all(|branch| branch.contains(part));
-        let shared: Vec<Expr> = branches[0].iter().filter(is_shared).cloned().collect();
-        branches
-            .iter_mut()
-            .for_each(|branch| branch.retain(|part| !shared.contains(part)));
-        all.extend(shared);
-        if !branches.iter().any(Vec::is_empty) {
-            all.push(Expr::joined(
-                Op::Or,
-                branches
-                    .into_iter()
-                    .map(|branch| Expr::joined(Op::And, branch))
-                    .collect(),
-            ));
-        }
-    }
-    all.retain(|condition| condition.value() != Some(&Value::Bool(true)));
-    all
 }
 
 /// Pushes conditions into a join other than an inner join, such as an outer, semi or anti join.

@@ -16,7 +16,7 @@ mod views;
 mod writes;
 
 use crate::{
-    Command, Error, ErrorKind, Name, Result, SqlType, Statement, Type,
+    Command, Error, ErrorKind, Name, Result, SqlType, Statement, Type, quote,
     statement::{Assignment, Change, CopyOptions, ForcedNulls, Parsed, Select, Target},
 };
 pub(crate) use clickhouse::{SCALAR_QUOTE, Strictness};
@@ -39,8 +39,6 @@ const MAX_BYTES: usize = 16 << 20;
 const MAX_NESTING: usize = 48;
 /// The maximum length of an operator chain, such as `a OR b OR ...`. Each operator adds a level to the syntax tree.
 const MAX_CHAIN: usize = 4000;
-/// Reserved words, which must be quoted to be used as names.
-const RESERVED: &str = "all and as by case default end false from group having in is isnull join limit not null on or order select table true union user when where with";
 
 impl From<ParserError> for Error {
     fn from(error: ParserError) -> Error {
@@ -177,19 +175,6 @@ pub fn keywords() -> impl Iterator<Item = String> {
     sqlparser::keywords::ALL_KEYWORDS
         .iter()
         .map(|word| word.to_lowercase())
-}
-
-/// Quotes a name if needed, so that it parses back unchanged.
-pub fn quote(name: &str) -> String {
-    let is_plain = name.starts_with(|first: char| first.is_lowercase() || first == '_')
-        && name
-            .chars()
-            .all(|letter| letter.is_lowercase() || letter.is_ascii_digit() || letter == '_');
-    if is_plain && !RESERVED.split(' ').any(|word| word == name) {
-        name.to_owned()
-    } else {
-        format!("\"{}\"", name.replace('"', "\"\""))
-    }
 }
 
 impl Dialect {

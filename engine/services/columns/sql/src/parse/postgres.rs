@@ -1,7 +1,7 @@
 //! Rewrites the syntax of PostgreSQL that `sqlparser` lacks to forms that it has.
 
 use super::precedence::is_word;
-use crate::plan::Exclusion;
+use crate::statement::Exclusion;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// The clauses that exclude rows from a window frame. Each becomes a placeholder with this text, as the last sort key.

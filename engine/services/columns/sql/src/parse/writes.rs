@@ -1,9 +1,10 @@
 //! `INSERT`, `UPDATE`, `DELETE` and `MERGE`.
 
-use super::{RESERVED, Reader, precedence::is_word};
+use super::{Reader, precedence::is_word};
 use crate::{
     Command, ErrorKind, Name, Result, Statement,
     command::{Action, Assignments, MergeAction, MergeClause, OnConflict, Write},
+    identifier::RESERVED,
     statement::{CopyOptions, Target},
 };
 use sqlparser::{ast, tokenizer::Token};

@@ -5,13 +5,16 @@
 //! divided into partitions on disk, which are aggregated afterwards.
 
 use super::{
-    Context, Input, KeySet, Reservation, Step, eval_all,
+    columns::{eval_all, resolve_columns, resolve_keys},
+    context::Context,
     groups::{Grouping, Groups},
+    key_set::KeySet,
     keys::ABSENT,
-    parallel::{Part, Pool, drain},
-    resolve_columns, resolve_keys,
+    memory::Reservation,
+    parallel::{Pool, drain},
     shards::Shards,
     spill::{Partitions, SpillFile},
+    step::{Input, Part, Step},
 };
 use crate::{
     Batch, Result, bits,
@@ -70,6 +73,16 @@ pub(super) fn build(
         step: Box::new(step),
         columns,
     }
+}
+
+/// Removes duplicate rows.
+fn distinct(input: Input) -> Input {
+    let keys = input
+        .columns
+        .iter()
+        .map(|var| (*var, Expr::from(*var)))
+        .collect();
+    build(input, keys, Vec::new())
 }
 
 impl Aggregate {
@@ -229,7 +242,7 @@ impl Aggregate {
             .flat_map(|groups| &mut groups.directories);
         directories.for_each(|directory| directory.forget_seen());
         self.memory.resize(context.budget, shards.size())?;
-        shards.end(context).map(|()| shards)
+        shards.end(distinct, context).map(|()| shards)
     }
 
     /// Adds the rows of the groups that are in memory, and writes the others to disk.

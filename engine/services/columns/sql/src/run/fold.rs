@@ -1,11 +1,12 @@
 //! The state of one aggregate, for all groups.
 
 use super::{
-    Context, Input, aggregate,
+    context::Context,
     keys::{ABSENT, Keys},
     memory::check_rows,
     order::Order,
     spill::{Run, SpillFile},
+    step::Input,
 };
 use crate::{
     Array, Batch, Builder, Result, Subtype, Type, Value,
@@ -360,18 +361,20 @@ impl Directory {
     }
 
     /// Adds the distinct ones among the spilled values, which have all been counted as skipped.
-    fn add_unseen(&mut self, run: Run, count: usize, context: &mut Context<'_>) -> Result<()> {
+    fn add_unseen(
+        &mut self,
+        run: Run,
+        count: usize,
+        distinct: fn(Input) -> Input,
+        context: &mut Context<'_>,
+    ) -> Result<()> {
         let columns = [(0, Type::Int64), (1, self.call.argument.ty)].map(|(id, ty)| Var {
             id,
             ty,
             nullable: false,
             subtype: Subtype::None,
         });
-        let mut pairs: Input = aggregate::build(
-            run.into_input(&columns),
-            columns.map(|var| (var, var.into())).into(),
-            Vec::new(),
-        );
+        let mut pairs = distinct(run.into_input(&columns));
         while let Some(pairs) = pairs.next(context)? {
             let groups: Vec<u32> = pairs.columns[0]
                 .values()
@@ -385,10 +388,15 @@ impl Directory {
         Ok(())
     }
 
-    /// Finishes the input, which had `count` groups.
-    pub fn end(&mut self, count: usize, context: &mut Context<'_>) -> Result<()> {
+    /// Finishes the input, which had `count` groups. `distinct` removes the duplicates among spilled rows.
+    pub fn end(
+        &mut self,
+        count: usize,
+        distinct: fn(Input) -> Input,
+        context: &mut Context<'_>,
+    ) -> Result<()> {
         if let Some((run, _)) = self.unseen.take() {
-            self.add_unseen(run, count, context)?;
+            self.add_unseen(run, count, distinct, context)?;
         }
         if let State::Rows(batches) = &mut self.state {
             let mut results = vec![Value::Null; count];

@@ -1,6 +1,9 @@
 //! The groups of an aggregation that are in memory.
 
-use super::{Context, eval_outputs, fold::Directory, keys::Keys, memory::check_rows};
+use super::{
+    columns::eval_outputs, context::Context, fold::Directory, keys::Keys, memory::check_rows,
+    step::Input,
+};
 use crate::{Batch, Result, Type, expr::Expr, plan};
 use std::{collections::VecDeque, sync::Arc};
 
@@ -107,7 +110,7 @@ impl Groups {
     }
 
     /// Finishes the input. Without keys, there is always one group.
-    pub fn end(&mut self, context: &mut Context<'_>) -> Result<()> {
+    pub fn end(&mut self, distinct: fn(Input) -> Input, context: &mut Context<'_>) -> Result<()> {
         self.known = Keys::default();
         if self.grouping.keys.is_empty() && self.sizes.is_empty() {
             self.sizes.push(0);
@@ -118,7 +121,7 @@ impl Groups {
         }
         self.directories
             .iter_mut()
-            .try_for_each(|directory| directory.end(self.sizes.len(), context))
+            .try_for_each(|directory| directory.end(self.sizes.len(), distinct, context))
     }
 
     /// Returns the next groups with their results.

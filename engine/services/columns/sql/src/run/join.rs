@@ -6,14 +6,16 @@
 //! If the right side does not fit in memory, both sides are divided into partitions on disk, which are joined one by one.
 
 use super::{
-    BATCH_ROWS, Context, Input, KeySet, Reservation, Step, eval_all,
+    columns::{eval_all, resolve_columns},
+    context::{BATCH_ROWS, Context},
     join_side::Side,
-    memory::check_rows,
-    parallel::Part,
+    key_set::KeySet,
+    memory::{Reservation, check_rows},
     probe::{BuildSide, Prober, Spec, paired},
     ranges::Inequalities,
-    resolve_columns,
     spill::{MAX_LEVELS, Partitions},
+    step::{Input, Part, Step},
+    subplan::Subplans,
 };
 use crate::{
     Array, Batch, Result,
@@ -55,14 +57,19 @@ struct Running {
     rest: Option<std::vec::IntoIter<u32>>,
 }
 
-pub(super) fn build(join: plan::Join, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
+pub(super) fn build(
+    join: plan::Join,
+    needed: &BTreeSet<Id>,
+    used: &BTreeSet<Id>,
+    subplans: Subplans,
+) -> Input {
     let of_left = join.left.ids();
     let of_right = join.right.ids();
     let previews_left =
         matches!(join.kind, JoinKind::Single | JoinKind::Left) && is_grouped(&join.right);
     let max_right_rows = MIN_ROWS_TO_SWAP.max((2.0 * estimated_rows(&join.left)) as usize);
-    let left = super::build(join.left, used);
-    let right = super::build(join.right, used);
+    let left = subplans.build(join.left, used);
+    let right = subplans.build(join.right, used);
     let both = [&left.columns[..], &right.columns].concat();
     let mut left_keys = Vec::new();
     let mut right_keys = Vec::new();

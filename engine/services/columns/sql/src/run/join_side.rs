@@ -1,6 +1,10 @@
 //! Finds the smaller side of a join whose estimates were wrong, by reading both sides until one ends.
 
-use super::{Context, Input, Reservation, memory::check_rows};
+use super::{
+    context::Context,
+    memory::{Reservation, check_rows},
+    step::Input,
+};
 use crate::{Batch, Result};
 
 /// A side of a join, and the rows that have been read from it.

@@ -1,7 +1,7 @@
 //! Assigns dense ids to the distinct keys of groups and joins in order of first appearance, so that results never
 //! depend on hash values.
 
-use crate::{Array, array::ViewCache, scale::untagged};
+use crate::{Array, array::ViewCache, hash::hash, scale::untagged};
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -67,14 +67,6 @@ impl Texts {
             (start as u64) << 8 | 0xff
         })
     }
-}
-
-#[inline(always)]
-pub(super) fn hash(words: &[u64]) -> u64 {
-    words.iter().fold(0x243f_6a88_85a3_08d3, |hash, word| {
-        let product = u128::from(hash ^ word) * 0x9e37_79b9_7f4a_7c15;
-        product as u64 ^ (product >> 64) as u64
-    })
 }
 
 fn words_of(column: &Array) -> usize {

@@ -1,6 +1,11 @@
 //! Operators whose arguments come from other rows: `LATERAL` joins and `generate_series`.
 
-use super::{BATCH_ROWS, Context, Cursor, Input, Step, build, column_index};
+use super::{
+    columns::column_index,
+    context::{BATCH_ROWS, Context},
+    step::{Input, Step},
+    subplan::Subplans,
+};
 use crate::{
     Array, Batch, Builder, ErrorKind, Result, SessionZone, Type, Value,
     expr::{Expr, Id, Var},
@@ -12,6 +17,7 @@ use std::collections::BTreeSet;
 struct Lateral {
     left: Input,
     right: Plan,
+    subplans: Subplans,
     is_outer: bool,
     /// The left columns that the right side references.
     referenced: Vec<Var>,
@@ -19,12 +25,12 @@ struct Lateral {
     /// The left rows that remain. The first is the current one.
     rows: Batch,
     /// The right side of the current row, and whether it has produced a row.
-    running: Option<(Cursor, bool)>,
+    running: Option<(Input, bool)>,
 }
 
-pub(super) fn join(mut join: plan::Lateral, needed: &BTreeSet<Id>) -> Input {
+pub(super) fn join(mut join: plan::Lateral, needed: &BTreeSet<Id>, subplans: Subplans) -> Input {
     let outer = join.right.outer_columns();
-    let left = build(join.left, &(needed | &outer));
+    let left = subplans.build(join.left, &(needed | &outer));
     let among = |columns: &[Var], ids: &BTreeSet<Id>| -> Vec<Var> {
         columns
             .iter()
@@ -39,6 +45,7 @@ pub(super) fn join(mut join: plan::Lateral, needed: &BTreeSet<Id>) -> Input {
             referenced: among(&left.columns, &outer),
             left,
             right: join.right,
+            subplans,
             is_outer: join.is_outer,
             right_columns,
             rows: Batch::default(),
@@ -48,7 +55,7 @@ pub(super) fn join(mut join: plan::Lateral, needed: &BTreeSet<Id>) -> Input {
 }
 
 impl Lateral {
-    fn start_right(&self) -> Cursor {
+    fn start_right(&self) -> Input {
         let constant = |var: &Var| {
             let value = self.rows.columns[column_index(var.id, &self.left.columns)].get(0);
             (*var, Expr::literal(var.ty, value))
@@ -56,7 +63,7 @@ impl Lateral {
         let constants: Vec<(Var, Expr)> = self.referenced.iter().map(constant).collect();
         let mut plan = self.right.clone();
         plan.for_each_expr(&mut |expr| expr.substitute(&constants));
-        Cursor::new(plan, &self.right_columns)
+        self.subplans.optimized(plan, &self.right_columns)
     }
 
     fn paired(&self, right: Batch) -> Batch {
@@ -133,7 +140,8 @@ impl Step for Series {
                 return Err(ErrorKind::Invalid.because(message));
             }
             values.push(&Value::Int(next));
-            (next, rows) = (after, rows + 1);
+            next = after;
+            rows += 1;
         }
         let next = self.ty.holds(next).then_some(Value::Int(next));
         self.arguments[0] = Expr::literal(self.ty, next);

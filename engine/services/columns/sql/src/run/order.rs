@@ -13,20 +13,24 @@ const MAX_COMPARED_ROWS: usize = 16;
 /// How often the keys of a row are packed, at most. Strings that differ only in trailing NUL bytes never separate.
 const MAX_PASSES: usize = 12;
 
-pub(super) struct Key {
-    array: Array,
-    descending: bool,
-    nulls_first: bool,
+/// One sort key of a set of rows.
+pub struct Key {
+    /// The value of each row.
+    pub array: Array,
+    /// Whether larger values come first.
+    pub descending: bool,
+    /// Whether nulls precede all values.
+    pub nulls_first: bool,
 }
 
 /// The sort keys of a set of rows.
-pub(super) struct Order(pub Vec<Key>);
+pub struct Order(pub Vec<Key>);
 
 impl Order {
     /// The memory overhead of sorting, per row.
-    pub const BYTES_PER_ROW: usize = 16;
+    pub(crate) const BYTES_PER_ROW: usize = 16;
 
-    pub fn key(mut array: Array, key: &SortKey) -> Result<Key> {
+    pub(crate) fn key(mut array: Array, key: &SortKey) -> Result<Key> {
         if let Some(element) = key.expr.sql_type().element() {
             let keys = array
                 .values()
@@ -44,7 +48,7 @@ impl Order {
         })
     }
 
-    pub fn ascending(array: Array) -> Key {
+    pub(crate) fn ascending(array: Array) -> Key {
         Key {
             array,
             descending: false,
@@ -52,7 +56,7 @@ impl Order {
         }
     }
 
-    pub fn of(keys: &[SortKey], batch: &Batch) -> Result<Order> {
+    pub(crate) fn of(keys: &[SortKey], batch: &Batch) -> Result<Order> {
         Ok(Order(
             keys.iter()
                 .map(|key| Order::key(key.expr.eval(batch)?, key))
@@ -60,7 +64,8 @@ impl Order {
         ))
     }
 
-    fn compare(&self, left: u32, right: u32) -> Ordering {
+    /// Compares two rows by their keys.
+    pub fn compare(&self, left: u32, right: u32) -> Ordering {
         self.0
             .iter()
             .map(|key| key.compare(left as usize, right as usize))
@@ -74,7 +79,7 @@ impl Order {
     }
 
     /// Returns the indexes of the first `limit` rows in sort order.
-    pub fn first(&self, rows: usize, limit: usize) -> Vec<u32> {
+    pub(crate) fn first(&self, rows: usize, limit: usize) -> Vec<u32> {
         let mut order: Vec<u32> = (0..rows as u32).collect();
         self.select(&mut order, 0..limit.min(rows));
         order.truncate(limit);
@@ -138,7 +143,7 @@ impl Key {
     }
 
     /// Sets `changes[i]` where the value of `rows[i]` differs from that of the row before.
-    pub fn mark_changes(&self, rows: &[u32], changes: &mut [bool]) {
+    pub(crate) fn mark_changes(&self, rows: &[u32], changes: &mut [bool]) {
         // A gather has many cache misses in flight at once, unlike comparisons of scattered rows.
         let gathered = Order::ascending(self.array.take(rows));
         for (index, is_change) in changes.iter_mut().enumerate().skip(1) {
@@ -308,61 +313,5 @@ impl PackedKeys {
                 end - tie.len()..end
             })
             .filter(|tie| tie.len() > 1)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Type, Value};
-    use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
-
-    fn random_key(rng: &mut StdRng, rows: usize) -> Key {
-        let wide = Type::Decimal(38, 0);
-        let types = [Type::Bool, Type::Int64, Type::Float64, Type::Bytes, wide];
-        let ty = *types.choose(rng).expect("a type");
-        let prefix = vec![b'x'; rng.random_range(0..20)];
-        let value = |rng: &mut StdRng| match ty {
-            _ if rng.random_ratio(1, 20) => Value::Null,
-            Type::Bool => Value::Bool(rng.random()),
-            Type::Int64 => (rng.random::<i64>() >> rng.random_range(0..64)).into(),
-            Type::Float64 => {
-                let near_one = 1.0 + f64::EPSILON * f64::from(rng.random::<u8>());
-                let any = f64::from_bits(rng.random());
-                let numbers = [0.0, -0.0, f64::NAN, f64::NEG_INFINITY, near_one, any];
-                Value::Float(*numbers.choose(rng).expect("a number"))
-            }
-            Type::Bytes => {
-                let suffix =
-                    (0..rng.random_range(0..24)).map(|_| rng.random_range(0..8u8) / 7 * 255);
-                Value::Text(prefix.iter().copied().chain(suffix).collect())
-            }
-            _ => Value::Int(rng.random::<i128>() >> rng.random_range(3..128)),
-        };
-        let distinct = *[1, 3, 20, 500].choose(rng).expect("a count");
-        let values: Vec<Value> = (0..distinct).map(|_| value(rng)).collect();
-        Key {
-            array: Array::of(ty, (0..rows).filter_map(|_| values.choose(rng))),
-            descending: rng.random(),
-            nulls_first: rng.random(),
-        }
-    }
-
-    #[test]
-    fn selection_matches_a_stable_sort_by_comparison() {
-        for seed in 0..400 {
-            let rng = &mut StdRng::seed_from_u64(seed);
-            let rows = rng.random_range(0..700);
-            let order = Order((0..seed % 5).map(|_| random_key(rng, rows)).collect());
-            let mut expected: Vec<u32> = (0..rows as u32).collect();
-            let mut selected = expected.clone();
-            expected.sort_by(|left, right| order.compare(*left, *right));
-            assert_eq!(order.sort(rows), expected, "seed {seed}");
-
-            let start = rng.random_range(0..=rows);
-            let needed = start..rows.min(start + rng.random_range(0..4usize).pow(4));
-            order.select(&mut selected, needed.clone());
-            assert_eq!(selected[needed.clone()], expected[needed], "seed {seed}");
-        }
     }
 }

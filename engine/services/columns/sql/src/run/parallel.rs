@@ -4,8 +4,13 @@
 //! order of the parts, so they do not depend on the number of threads. The consumer runs every part that no worker has
 //! taken, so it needs no workers to make progress.
 
-use super::{Context, Input, KeySet, Scanned, Step};
-use crate::{Batch, Budget, ErrorKind, Files, Result};
+use super::{
+    context::{Context, Scanned},
+    key_set::KeySet,
+    memory::Budget,
+    step::{Input, Part, Step},
+};
+use crate::{Batch, ErrorKind, Files, Result};
 use std::{
     collections::VecDeque,
     sync::{Arc, Condvar, Mutex, MutexGuard},
@@ -16,7 +21,6 @@ const MAX_STEPS: usize = 256;
 /// The size of the output at which a part is handed to the consumer.
 const MAX_BYTES: usize = 8 << 20;
 
-pub(super) type Part = Box<dyn Step>;
 pub(super) type Work<T> = Box<dyn FnOnce(&mut Context<'_>) -> Result<T> + Send>;
 
 enum Slot<T> {
@@ -101,7 +105,7 @@ impl<T> Shared<T> {
         let mut context = Context {
             files,
             budget,
-            is_wanted: &|| true,
+            should_continue: &|| true,
             scanned: Scanned::default(),
         };
         claim.result = Some((work(&mut context), context.scanned));
@@ -181,7 +185,7 @@ impl<T: Send + 'static> Pool<T> {
                 .pop_front_if(|slot| matches!(slot, Slot::Done(..)))
             {
                 queue.removed += 1;
-                context.scanned.pieces += scanned.pieces;
+                context.scanned.row_groups += scanned.row_groups;
                 context.scanned.rows += scanned.rows;
                 return result.map(Some);
             }
@@ -281,7 +285,8 @@ impl Step for Gather {
         });
         self.unfinished = None;
         Ok(self.pool.pop(context)?.map(|(batches, unfinished)| {
-            (self.ready, self.unfinished) = (batches.into_iter(), unfinished);
+            self.ready = batches.into_iter();
+            self.unfinished = unfinished;
             Batch::default()
         }))
     }

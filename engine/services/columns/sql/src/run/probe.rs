@@ -1,10 +1,12 @@
 //! Matches the left rows of a join with the right rows that are in memory.
 
 use super::{
-    BATCH_ROWS, Context, Reservation, Slices, Step, eval_all,
+    columns::eval_all,
+    context::{BATCH_ROWS, Context},
     keys::{ABSENT, Keys},
-    parallel::Part,
+    memory::Reservation,
     ranges::{Inequalities, RangeIndex},
+    step::{Part, Slices, Step},
     steps::several_rows,
 };
 use crate::{Array, Batch, Result, bits, expr::Expr, plan::JoinKind};

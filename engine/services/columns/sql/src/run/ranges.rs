@@ -3,7 +3,7 @@
 //! The right rows of each key are sorted by `start`, so the rows that start early enough are a prefix. Those before the
 //! running maximum of `end` reaches `time` all end too early. The residual filter tests the rows in between.
 
-use super::{keys::ABSENT, resolve_columns, sorted_order};
+use super::{columns::resolve_columns, keys::ABSENT, order::sorted_order};
 use crate::{
     Array, Batch,
     expr::{Comparison, Expr, Op, Var},

@@ -1,8 +1,13 @@
 //! Table scans. Zone maps prune row groups, and each condition reduces the rows for which further columns are decoded.
 
 use super::{
-    Context, Input, KeySet, Reservation, Slices, Step, order::Order, parallel::Part,
-    resolve_columns, sort,
+    columns::resolve_columns,
+    context::Context,
+    key_set::KeySet,
+    memory::Reservation,
+    order::Order,
+    sort,
+    step::{Input, Part, Slices, Step},
 };
 use crate::{
     Array, Batch, Bitmap, Result, Table, Type, Value, Zone,
@@ -60,7 +65,7 @@ pub(super) fn build(
         .unzip();
     Input {
         step: Box::new(Scan {
-            row_groups: 0..table.rows.pieces(),
+            row_groups: 0..table.rows.row_groups(),
             table,
             lookups: conditions.iter().filter_map(lookup).collect(),
             conditions,
@@ -91,18 +96,16 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
     let within = |column: Option<usize>, test: &dyn Fn(Zone) -> bool| {
         column
             .and_then(zone)
-            .is_none_or(|zone| !zone.least.is_null() && test(zone))
+            .is_none_or(|zone| !zone.min.is_null() && test(zone))
     };
     if let Some((column, comparison, value)) = condition.bound() {
         // An unknown upper bound is null, which sorts above all values.
         return !value.is_null()
-            && within(Some(column), &|Zone {
-                                          least, most: max, ..
-                                      }| match comparison {
-                Comparison::Equal => least <= *value && *value <= max,
-                Comparison::NotEqual => least != *value || max != *value,
-                Comparison::Less => least < *value,
-                Comparison::LessOrEqual => least <= *value,
+            && within(Some(column), &|Zone { min, max, .. }| match comparison {
+                Comparison::Equal => min <= *value && *value <= max,
+                Comparison::NotEqual => min != *value || max != *value,
+                Comparison::Less => min < *value,
+                Comparison::LessOrEqual => min <= *value,
                 Comparison::Greater => max > *value,
                 Comparison::GreaterOrEqual => max >= *value,
             });
@@ -117,8 +120,8 @@ fn may_hold(condition: &Expr, zone: &dyn Fn(usize) -> Option<Zone>) -> bool {
             .is_none_or(|zone| zone.has_nulls),
         Kind::Call(Op::In(values), of) => within(of[0].column(), &|zone| {
             values
-                .get(values.partition_point(|value| *value < zone.least))
-                .is_some_and(|value| *value <= zone.most)
+                .get(values.partition_point(|value| *value < zone.min))
+                .is_some_and(|value| *value <= zone.max)
         }),
         Kind::Call(Op::Among(keys), of) => within(of[0].column(), &|zone| keys.overlaps(&zone)),
         _ => true,
@@ -141,7 +144,8 @@ fn narrow_mask(mask: &Bitmap, stays: &Bitmap) -> Bitmap {
         used += rows.count_ones() as usize;
         while next != 0 && rows != 0 {
             retained |= rows.isolate_lowest_one() & (next & 1).wrapping_neg();
-            (rows, next) = (rows & rows.wrapping_sub(1), next >> 1);
+            rows &= rows.wrapping_sub(1);
+            next >>= 1;
         }
         retained.to_le_bytes()
     };
@@ -333,11 +337,11 @@ impl Scan {
             .filter_map(|number| {
                 let zone = self.table.rows.zone(number, column)?;
                 let bound = if key.descending {
-                    zone.most
+                    zone.max
                 } else {
-                    zone.least.clone()
+                    zone.min.clone()
                 };
-                (!zone.least.is_null()).then_some((bound, number))
+                (!zone.min.is_null()).then_some((bound, number))
             })
             .collect();
         candidates.sort_unstable();
@@ -438,7 +442,8 @@ impl Scan {
             .map(|position| position.int() as i64)
             .collect();
         positions.sort_unstable();
-        (self.chosen, self.conditions) = (Some(positions.into()), Vec::new());
+        self.chosen = Some(positions.into());
+        self.conditions = Vec::new();
         Ok(())
     }
 }
@@ -459,7 +464,7 @@ impl Step for Scan {
         let Some(number) = self.next_row_group(context) else {
             return Ok(None);
         };
-        context.scanned.pieces += 1;
+        context.scanned.row_groups += 1;
         context.scanned.rows += self.table.rows.rows(number) as u64;
         self.ready = Slices::of(self.read(number, context)?);
         Ok(Some(self.ready.next().unwrap_or_default()))
@@ -473,7 +478,7 @@ impl Step for Scan {
 
     fn fork(&mut self, context: &mut Context<'_>) -> Result<bool> {
         self.choose(context)?;
-        Ok(self.table.rows.pieces() > 1 && !self.conditions.iter().any(Expr::is_random))
+        Ok(self.table.rows.row_groups() > 1 && !self.conditions.iter().any(Expr::is_random))
     }
 
     fn next_part(&mut self, context: &mut Context<'_>) -> Option<Part> {

@@ -4,10 +4,12 @@
 //! therefore does not depend on the number of shards.
 
 use super::{
-    Context, eval_outputs,
+    columns::eval_outputs,
+    context::Context,
     groups::{Grouping, Groups},
     parallel::{self, Work},
     spill::divide,
+    step::Input,
 };
 use crate::{Array, Batch, Result};
 use std::{collections::VecDeque, sync::Arc};
@@ -88,13 +90,13 @@ impl Shards {
     }
 
     /// Finishes the input.
-    pub fn end(&mut self, context: &mut Context<'_>) -> Result<()> {
+    pub fn end(&mut self, distinct: fn(Input) -> Input, context: &mut Context<'_>) -> Result<()> {
         if let [only] = &mut self.all[..] {
-            return only.end(context);
+            return only.end(distinct, context);
         }
         let shards = std::mem::take(&mut self.all).into_iter();
         let ends = shards.map(|mut groups| -> Work<_> {
-            Box::new(move |context| groups.end(context).map(|()| groups))
+            Box::new(move |context| groups.end(distinct, context).map(|()| groups))
         });
         self.all = parallel::run_all(ends, context)?;
         Ok(())

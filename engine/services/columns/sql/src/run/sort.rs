@@ -1,11 +1,12 @@
 //! Stable sorting, in memory or by merging runs in a temporary file.
 
 use super::{
-    BATCH_ROWS, Context, Input, Reservation, Step,
-    memory::check_rows,
+    columns::resolve_keys,
+    context::{BATCH_ROWS, Context},
+    memory::{Reservation, check_rows},
     order::Order,
-    resolve_keys,
     spill::{Run, SpillFile},
+    step::{Input, Step},
 };
 use crate::{
     Batch, Result, Subtype, Value,

@@ -1,8 +1,16 @@
 //! Moves rows to temporary files when memory is scarce.
 
-use super::{BATCH_ROWS, Context, Input, Step, keys::hash};
+use super::{
+    columns::eval_all,
+    context::{BATCH_ROWS, Context},
+    memory::{Reservation, check_rows},
+    step::{Input, Step},
+};
 use crate::{
-    Array, Batch, Bitmap, Builder, ErrorKind, Result, Scratch, Type, expr::Var, value::ordered_bits,
+    Array, Batch, Bitmap, Builder, ErrorKind, Result, Scratch, Type,
+    expr::{Expr, Var},
+    hash::hash,
+    value::ordered_bits,
 };
 use polars_arrow::array::PrimitiveArray;
 use std::{
@@ -248,4 +256,64 @@ fn decode(mut bytes: &[u8]) -> Batch {
         columns.push(array.with_validity(validity));
     }
     Batch { rows, columns }
+}
+
+impl Input {
+    /// Reads all rows into memory.
+    pub fn collect(
+        &mut self,
+        context: &mut Context<'_>,
+        memory: &mut Reservation,
+        bytes_per_row: usize,
+    ) -> Result<Batch> {
+        let (batches, _) = self.read_all(context, memory, bytes_per_row, false)?;
+        Ok(Batch::concat(batches))
+    }
+
+    /// Reads rows into memory. If `may_spill`, stops once memory is scarce, and returns a file for all rows.
+    pub fn read_all(
+        &mut self,
+        context: &mut Context<'_>,
+        memory: &mut Reservation,
+        bytes_per_row: usize,
+        may_spill: bool,
+    ) -> Result<(Vec<Batch>, Option<SpillFile>)> {
+        let mut batches = vec![self.empty()];
+        let mut rows = 0;
+        while let Some(batch) = self.next(context)? {
+            rows += batch.rows;
+            check_rows(rows)?;
+            memory.grow(context.budget, batch.size() + batch.rows * bytes_per_row)?;
+            batches.push(batch.compact());
+            if may_spill
+                && memory.should_spill(context.budget)
+                && let Some(file) = SpillFile::create(context)
+            {
+                return Ok((batches, Some(file)));
+            }
+        }
+        Ok((batches, None))
+    }
+
+    /// Divides some batches, and then the remaining rows, by the hash of their keys.
+    pub fn partition(
+        &mut self,
+        batches: Vec<Batch>,
+        keys: &[Expr],
+        mut partitions: Partitions,
+        context: &mut Context<'_>,
+    ) -> Result<Vec<Input>> {
+        let mut batches = batches.into_iter();
+        while let Some(batch) = batches
+            .next()
+            .map_or_else(|| self.next(context), |batch| Ok(Some(batch)))?
+        {
+            partitions.add(&batch, &eval_all(keys, &batch)?, context)?;
+        }
+        Ok(partitions
+            .runs
+            .into_iter()
+            .map(|run| run.into_input(&self.columns))
+            .collect())
+    }
 }

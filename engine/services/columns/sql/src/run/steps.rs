@@ -1,18 +1,17 @@
 //! Streaming operators, which process one batch at a time.
 
 use super::{
-    Context, Cursor, Input, KeySet, Reservation, Step, build, column_index, eval_outputs,
-    parallel::Part, resolve_columns,
+    columns::{eval_outputs, resolve_columns},
+    context::Context,
+    key_set::KeySet,
+    step::{Input, Part, Step},
 };
 use crate::{
-    Array, Batch, Builder, ErrorKind, Result, Value,
-    expr::{Expr, Id, Var},
-    plan::{Plan, SortKey},
+    Batch, ErrorKind, Result,
+    expr::{Expr, Var},
+    plan::SortKey,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 struct Filter(Part, Arc<[Expr]>);
 
@@ -135,134 +134,13 @@ impl Step for Limit {
         Ok(self.input.next(context)?.map(|batch| {
             let first = self.skipped.min(batch.rows);
             let slice = batch.slice(first, self.limit);
-            (self.skipped, self.limit) = (self.skipped - first, self.limit - slice.rows);
+            self.skipped -= first;
+            self.limit -= slice.rows;
             slice
         }))
     }
 }
 
-struct Union(VecDeque<Input>);
-
-pub(super) fn union(inputs: Vec<Plan>, columns: &[Var], needed: &BTreeSet<Id>) -> Input {
-    let input = |plan: Plan| {
-        let pairs = columns
-            .iter()
-            .zip(plan.outputs())
-            .filter(|(column, _)| needed.contains(&column.id));
-        let own: Vec<(Var, Expr)> = pairs.map(|(column, own)| (*column, own.into())).collect();
-        build(plan.project(own), needed).gathered()
-    };
-    let inputs: VecDeque<Input> = inputs.into_iter().map(input).collect();
-    Input {
-        columns: inputs[0].columns.clone(),
-        step: Box::new(Union(inputs)),
-    }
-}
-
-impl Step for Union {
-    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        while let Some(input) = self.0.front_mut() {
-            match input.next(context)? {
-                None => self.0.pop_front(),
-                batch => return Ok(batch),
-            };
-        }
-        Ok(None)
-    }
-
-    fn restrict(&mut self, column: usize, keys: &KeySet) {
-        self.0
-            .iter_mut()
-            .for_each(|input| input.step.restrict(column, keys));
-    }
-}
-
-struct Apply {
-    input: Input,
-    result: Var,
-    subquery: Plan,
-    /// The indexes of the input columns that the subquery references.
-    outer: Vec<usize>,
-    known: BTreeMap<Vec<Value>, Value>,
-    memory: Reservation,
-}
-
-pub(super) fn apply(input: Input, result: Var, subquery: Plan, outer: &BTreeSet<Id>) -> Input {
-    let outer = outer
-        .iter()
-        .map(|id| column_index(*id, &input.columns))
-        .collect();
-    let columns = [&input.columns[..], &[result]].concat();
-    let memory = Reservation::new("a subquery");
-    Input {
-        step: Box::new(Apply {
-            input,
-            result,
-            subquery,
-            outer,
-            known: BTreeMap::new(),
-            memory,
-        }),
-        columns,
-    }
-}
-
 pub(super) fn several_rows() -> crate::Error {
     ErrorKind::Cardinality.because("a scalar subquery returned more than one row")
-}
-
-impl Apply {
-    fn evaluate(&mut self, values: Vec<Value>, context: &mut Context<'_>) -> Result<&Value> {
-        if !self.known.contains_key(&values) {
-            let columns = self.outer.iter().map(|index| self.input.columns[*index]);
-            let constants: Vec<(Var, Expr)> = columns
-                .zip(&values)
-                .map(|(var, value)| (var, Expr::literal(var.ty, value.clone())))
-                .collect();
-            let mut plan = self.subquery.clone();
-            plan.for_each_expr(&mut |expr| expr.substitute(&constants));
-            let outputs = plan.outputs();
-            let mut cursor = Cursor::new(plan, &outputs);
-            let mut result = None;
-            while let Some(batch) = cursor.next(context)? {
-                if result.replace(batch.columns[0].get(0)).is_some() || batch.rows > 1 {
-                    return Err(several_rows());
-                }
-            }
-            self.memory.grow(
-                context.budget,
-                2 * values.iter().chain(&result).map(Value::size).sum::<usize>(),
-            )?;
-            self.known
-                .insert(values.clone(), result.unwrap_or_default());
-        }
-        Ok(&self.known[&values])
-    }
-}
-
-impl Step for Apply {
-    fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
-        let Some(mut batch) = self.input.next(context)? else {
-            return Ok(None);
-        };
-        let mut results = Builder::new(self.result.ty);
-        for row in 0..if self.outer.is_empty() { 1 } else { batch.rows } {
-            let values = self
-                .outer
-                .iter()
-                .map(|index| batch.columns[*index].get(row))
-                .collect();
-            results.push(self.evaluate(values, context)?);
-        }
-        batch
-            .columns
-            .push(Array::spread(results.finish(), batch.rows));
-        Ok(Some(batch))
-    }
-
-    fn restrict(&mut self, column: usize, keys: &KeySet) {
-        if column < self.input.columns.len() {
-            self.input.step.restrict(column, keys);
-        }
-    }
 }

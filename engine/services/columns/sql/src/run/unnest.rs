@@ -1,6 +1,11 @@
 //! Turns the elements of arrays into rows.
 
-use super::{BATCH_ROWS, Context, Input, Step, resolve_columns};
+use super::{
+    columns::resolve_columns,
+    context::{BATCH_ROWS, Context},
+    step::{Input, Step},
+    subplan::Subplans,
+};
 use crate::{
     Array, Batch, Builder, Result, Type, Value,
     expr::{Expr, Id, Var},
@@ -19,9 +24,14 @@ struct Unnest {
     pending: (Batch, Batch),
 }
 
-pub(super) fn build(unnest: plan::Unnest, needed: &BTreeSet<Id>, used: &BTreeSet<Id>) -> Input {
+pub(super) fn build(
+    unnest: plan::Unnest,
+    needed: &BTreeSet<Id>,
+    used: &BTreeSet<Id>,
+    subplans: Subplans,
+) -> Input {
     let added = unnest.added();
-    let input = super::build(unnest.input, used).gathered();
+    let input = subplans.build(unnest.input, used).gathered();
     let (passthrough, columns): (_, Vec<Var>) = input
         .columns
         .iter()

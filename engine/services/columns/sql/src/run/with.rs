@@ -1,39 +1,38 @@
 //! Runs shared and recursive `WITH` queries.
 
 use super::{
-    Context, Input, Reservation, Slices, Step, keys::Keys, memory::check_rows, with_columns,
+    context::Context,
+    keys::Keys,
+    memory::{Reservation, check_rows},
+    step::{Input, Slices, Step},
+    subplan::Subplans,
 };
 use crate::{
     Batch, Result,
     expr::Var,
-    plan::{Plan, Recursive},
-    shared::Shared,
+    plan::{Plan, Recursive, Shared},
 };
-use std::{fmt, sync::Arc};
+use std::sync::{Arc, Mutex};
 
 /// The rows of a shared query, as far as any of its uses has read them.
 #[derive(Default)]
-pub(crate) struct Buffer {
+struct Buffer {
     batches: Vec<Batch>,
     input: Option<Input>,
     is_complete: bool,
     memory: Option<Reservation>,
 }
 
-impl fmt::Debug for Buffer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} batches", self.batches.len())
-    }
-}
-
 struct Reader {
     shared: Arc<Shared>,
+    subplans: Subplans,
     next_batch: usize,
 }
 
-pub(super) fn shared(shared: Arc<Shared>, columns: Vec<Var>) -> Input {
+pub(super) fn shared(shared: Arc<Shared>, columns: Vec<Var>, subplans: Subplans) -> Input {
     let step = Box::new(Reader {
         shared,
+        subplans,
         next_batch: 0,
     });
     Input { step, columns }
@@ -42,9 +41,16 @@ pub(super) fn shared(shared: Arc<Shared>, columns: Vec<Var>) -> Input {
 impl Step for Reader {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Batch>> {
         let shared = &*self.shared;
-        let buffer = &mut *shared.buffer.lock().expect("a panic ends the query");
+        let buffer = shared
+            .buffer
+            .get_or_init(|| Box::new(Mutex::<Buffer>::default()));
+        let buffer: &Mutex<Buffer> = buffer.downcast_ref().expect("only readers set it");
+        let buffer = &mut *buffer.lock().expect("a panic ends the query");
         if self.next_batch == buffer.batches.len() && !buffer.is_complete {
-            let start = || with_columns(shared.optimized().0.clone(), &shared.columns);
+            let start = || {
+                self.subplans
+                    .with_columns(shared.optimized().0.clone(), &shared.columns)
+            };
             match buffer.input.get_or_insert_with(start).next(context)? {
                 Some(batch) => {
                     let memory = buffer
@@ -64,6 +70,7 @@ impl Step for Reader {
 
 struct Iteration {
     query: Recursive,
+    subplans: Subplans,
     /// The rows of the last iteration, or `None` before the first.
     last: Option<Batch>,
     ready: Slices,
@@ -72,11 +79,12 @@ struct Iteration {
     memory: Reservation,
 }
 
-pub(super) fn recursive(query: Recursive) -> Input {
+pub(super) fn recursive(query: Recursive, subplans: Subplans) -> Input {
     Input {
         columns: query.columns.clone(),
         step: Box::new(Iteration {
             query,
+            subplans,
             last: None,
             ready: Slices::default(),
             seen: Keys::default(),
@@ -99,15 +107,18 @@ impl Step for Iteration {
                 &self.query.step
             }
         };
-        let mut rows =
-            with_columns(plan.clone(), &plan.outputs()).collect(context, &mut self.memory, 0)?;
+        let mut rows = self
+            .subplans
+            .with_columns(plan.clone(), &plan.outputs())
+            .collect(context, &mut self.memory, 0)?;
         if self.query.is_distinct {
             rows = rows.take(&self.seen.insert(&rows.columns, rows.rows).1);
             check_rows(self.seen.count())?;
         }
         self.memory
             .resize(context.budget, rows.size() + self.seen.size())?;
-        (self.ready, self.last) = (Slices::of(rows.clone()), Some(rows));
+        self.ready = Slices::of(rows.clone());
+        self.last = Some(rows);
         Ok(Some(Batch::default()))
     }
 }

@@ -7,12 +7,15 @@
 
 mod differential;
 mod executor;
+mod functions;
 mod generate;
 mod inputs;
 mod logic;
 mod memory;
 mod mutated;
+mod order;
 mod postgres;
+mod scale;
 
 /// The result of a query: the type OID of each column, and the values as text.
 #[derive(Debug, Default)]

@@ -62,8 +62,8 @@ impl Catalog for Memory {
 struct WithZones(InMemory);
 
 impl holdfast_sql::Rows for WithZones {
-    fn pieces(&self) -> usize {
-        self.0.pieces()
+    fn row_groups(&self) -> usize {
+        self.0.row_groups()
     }
 
     fn rows(&self, row_group: usize) -> usize {
@@ -137,7 +137,7 @@ impl Memory {
         let mut context = Context {
             files: &mut machine,
             budget: &budget,
-            is_wanted: &|| {
+            should_continue: &|| {
                 self.max_steps
                     .is_none_or(|max| steps.replace(steps.get() + 1) < max)
             },

@@ -24,7 +24,6 @@ const MAX_TRACKED: usize = 64;
 
 /// The statically inferred type, shape and origin of a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Fact {
     /// The element type.
     pub datatype: Option<DataType>,

@@ -5,7 +5,6 @@
 //! arc). Traversal is memory-bound, so several trees are traversed in lockstep. Votes are added in tree order.
 
 use crate::{
-    Mutant,
     budget::{Budget, RunError},
     kernel::{Site, Types, malformed},
     values,
@@ -229,7 +228,6 @@ pub struct Forest {
     is_plain: bool,
     /// The maximum number of steps per row.
     steps: usize,
-    mutant: Option<Mutant>,
 }
 
 impl Forest {
@@ -276,7 +274,6 @@ impl Forest {
             base: std::mem::take(&mut draft.base),
             aggregate,
             is_double,
-            mutant: site.settings.mutant,
         };
         forest.lay_out(&draft);
         Ok(forest)
@@ -301,7 +298,7 @@ impl Forest {
             },
             Child::Branch(at) => {
                 let mut branch = draft.branches[at as usize];
-                if branch.test == Test::AtMost && planted!(self.mutant, StrictSplit) {
+                if branch.test == Test::AtMost && planted!("strict-split") {
                     branch.test = Test::Below;
                 }
                 let (first, last) = self.keys.arc(&branch);
@@ -340,7 +337,7 @@ impl Forest {
         let mut scores = vec![start; budget.reserve(&[rows, targets])?];
         let keys = self.keys(x, rows, columns);
         let width = self.features.len().max(1);
-        let is_backwards = rows > 1 && planted!(self.mutant, SumDependsOnBatch);
+        let is_backwards = rows > 1 && planted!("sum-depends-on-batch");
         for first in (0..rows).step_by(BLOCK_ROWS) {
             for at in 0..self.groups.len() {
                 let group = &self.groups[if is_backwards {
@@ -415,7 +412,8 @@ impl Forest {
                     *position = node.next.wrapping_add(u32::from(is_off));
                 }
             }
-            (left, levels) = (left.saturating_sub(levels), LATER_LEVELS);
+            left = left.saturating_sub(levels);
+            levels = LATER_LEVELS;
             let has_ended =
                 |all, position: &u32| all & (nodes[*position as usize].next == *position);
             if left == 0 || positions.iter().fold(true, has_ended) {

@@ -5,7 +5,6 @@ use super::{
     scores::{Classes, Transform, both_sides},
 };
 use crate::{
-    Mutant,
     file::Node,
     kernel::{Built, Kernel, Site, Types, malformed},
 };
@@ -270,7 +269,7 @@ pub fn classifier(site: &Site) -> Built {
         other => other == Transform::Probit,
     };
     let sum = f64::from(is_probability);
-    let border = if planted!(site.settings.mutant, BinaryForestLabelledZero) {
+    let border = if planted!("binary-forest-labelled-zero") {
         f64::INFINITY
     } else {
         sum / 2.0

@@ -43,7 +43,8 @@ pub fn along_axis(site: &Site) -> Built {
         let mut axis = layout::axis(axis, x.shape().len())?;
         let (_, mut width, inner) = around(x.shape(), axis);
         if spans_rest {
-            (width, axis) = (width * inner, x.shape().len() - 1);
+            width *= inner;
+            axis = x.shape().len() - 1;
         }
         call.budget.spend(x.data().len(), 8)?;
         let x = swap_last(Cow::Borrowed(x), axis, call.budget)?;

@@ -1,12 +1,12 @@
 //! The bits of a result depend on nothing but the model and the row, unless a bug is planted.
 
 use crate::cases::{self, Case};
-use holdfast_onnx::Mutant;
 use holdfast_tensor::{Data, Tensor};
 
 /// Runs a case's rows, repeated until they fill several blocks, in batches of one size.
-fn run(case: &Case, mutant: Option<Mutant>, batch: usize) -> Vec<Tensor> {
-    let model = case.load(mutant);
+fn run(case: &Case, bug: Option<&'static str>, batch: usize) -> Vec<Tensor> {
+    let _bug = holdfast_planted::select(bug);
+    let model = case.load();
     let repeat = |input: &Tensor| Tensor::join([input; 9]).unwrap().slice(0..141);
     let inputs: Vec<Tensor> = case.arranged(&*model).iter().map(repeat).collect();
     let run = |first: usize| {
@@ -59,7 +59,7 @@ fn public_model_outputs_match_the_golden_hash() {
 
 #[test]
 fn nan_outputs_are_canonicalised() {
-    let model = cases::named("network").load(None);
+    let model = cases::named("network").load();
     let x = Data::F32(vec![
         f32::from_bits(0xffc0_1234),
         0.0,
@@ -75,18 +75,15 @@ fn nan_outputs_are_canonicalised() {
 #[cfg(debug_assertions)]
 fn injected_bugs_change_the_outputs() {
     let forest = cases::named("forest_binary_double");
-    let labels = &run(&forest, Some(Mutant::BinaryForestLabelledZero), 1)[0];
+    let labels = &run(&forest, Some("binary-forest-labelled-zero"), 1)[0];
     assert_eq!(labels.data(), &Data::I64(vec![0; 141]));
     assert_ne!(labels, &run(&forest, None, 1)[0]);
 
     let modes = cases::named("every_mode");
-    assert_ne!(
-        run(&modes, Some(Mutant::StrictSplit), 1),
-        run(&modes, None, 1)
-    );
+    assert_ne!(run(&modes, Some("strict-split"), 1), run(&modes, None, 1));
 
     for case in ["network", "xgb_multi", "xgb_binary"].map(cases::named) {
-        let planted = Some(Mutant::SumDependsOnBatch);
+        let planted = Some("sum-depends-on-batch");
         let right = run(&case, None, 1);
         assert_eq!(run(&case, planted, 1), right);
         let batched = run(&case, planted, 8);

@@ -1,6 +1,6 @@
 //! Models on the disk, with their inputs and the outputs of onnxruntime.
 
-use holdfast_onnx::{Exact, Mutant};
+use holdfast_onnx::Exact;
 use holdfast_tensor::{Data, DataType, Model, Named, Runtime, Tensor};
 use serde_json::Value;
 use std::{fs, path::Path};
@@ -17,8 +17,8 @@ pub struct Case {
 
 impl Case {
     /// Loads the model.
-    pub fn load(&self, mutant: Option<Mutant>) -> Box<dyn Model> {
-        Exact { mutant }.load(&self.file).unwrap()
+    pub fn load(&self) -> Box<dyn Model> {
+        Exact.load(&self.file).unwrap()
     }
 
     /// Returns the inputs in the order of the model's signature.

@@ -46,7 +46,7 @@ fn mutate_and_run(cases: &[Case], rounds: usize) -> usize {
             let file = corrupt(&case.file, &mut rng);
             let described = describe(&file);
             let _ = prove_independent_rows(&file);
-            let Ok(model) = Exact::default().load(&file) else {
+            let Ok(model) = Exact.load(&file) else {
                 continue;
             };
             assert_eq!(

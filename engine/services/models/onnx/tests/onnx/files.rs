@@ -5,7 +5,7 @@ use holdfast_onnx::{Exact, describe};
 use holdfast_tensor::{Data, ModelError, Runtime, Tensor};
 
 fn error_of(file: &[u8]) -> ModelError {
-    Exact::default().load(file).err().expect("a refusal")
+    Exact.load(file).err().expect("a refusal")
 }
 
 #[test]
@@ -103,9 +103,7 @@ fn output_signatures_are_inferred_from_operators() {
     let description = describe(&model(&[zip, node("Identity z > y", &[])])).unwrap();
     assert_eq!(description.signature.outputs[0].labels, ["7", "3"]);
 
-    let loaded = Exact::default()
-        .load(&model(&[node("Concat x x > y", &[])]))
-        .unwrap();
+    let loaded = Exact.load(&model(&[node("Concat x x > y", &[])])).unwrap();
     assert_eq!(
         loaded.signature().outputs[0].to_string(),
         "`y` FP32 [-1, 4]"
@@ -170,12 +168,7 @@ fn invalid_input_values_cause_a_runtime_error() {
     ] {
         let file = model(&[list("k", &[5, 6]), cast.clone(), node(last, &[])]);
         let x = Tensor::new(vec![1, 2], Data::F32(vec![element; 2])).unwrap();
-        let reason = Exact::default()
-            .load(&file)
-            .unwrap()
-            .run(&[x])
-            .unwrap_err()
-            .0;
+        let reason = Exact.load(&file).unwrap().run(&[x]).unwrap_err().0;
         assert!(reason.contains(expected), "{reason}");
     }
 }

@@ -4,6 +4,7 @@
 mod bits;
 mod cases;
 mod corruption;
+mod dense;
 mod files;
 mod references;
 mod rows;

@@ -6,7 +6,7 @@ use holdfast_tensor::Runtime;
 
 /// Says how a model departs from its reference, or its signature from its results.
 fn check(case: &Case) -> Result<(), Box<dyn std::error::Error>> {
-    let model = Exact::default().load(&case.file)?;
+    let model = Exact.load(&case.file)?;
     let signature = model.signature();
     let described = describe(&case.file)?.signature;
     let outputs = model.run(&signature.arrange(case.inputs.clone())?)?;

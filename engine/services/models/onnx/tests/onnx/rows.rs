@@ -129,8 +129,7 @@ fn row_independent_graph_gives_identical_batched_and_per_row_results() {
             known.push(output);
         }
         let file = model(&parts);
-        let (Ok(()), Ok(model)) = (prove_independent_rows(&file), Exact::default().load(&file))
-        else {
+        let (Ok(()), Ok(model)) = (prove_independent_rows(&file), Exact.load(&file)) else {
             continue;
         };
         let rows = rng.random_range(2..5);

@@ -251,14 +251,3 @@ impl Model for Network {
         )
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn is_on_own_thread_is_true_only_on_pool_threads() {
-        assert!(ThreadPool::with_num_threads(1).run(is_on_own_thread));
-        assert!(!is_on_own_thread());
-    }
-}

@@ -10,6 +10,7 @@ mod forms;
 mod library;
 mod load_errors;
 mod references;
+mod threads;
 mod types;
 
 use holdfast_runtimes::{OnnxRuntime, Rten};

@@ -2,7 +2,7 @@
 
 use super::error::AnalysisError;
 use super::{Tokenizer, Tokens, regex};
-use crate::{edition::Edition, options::Options};
+use crate::{legacy::Edition, options::Options};
 use ::regex::Regex;
 use std::borrow::Cow;
 

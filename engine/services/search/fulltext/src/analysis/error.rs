@@ -4,7 +4,7 @@ use crate::options::instead;
 
 /// The reason why an analyzer cannot be built.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AnalysisError {
+pub enum AnalysisError {
     /// A message from [`Options`](crate::options::Options).
     #[error("{0}")]
     Options(String),
@@ -41,7 +41,7 @@ pub(crate) enum AnalysisError {
 
 /// The reason why one side of a synonym rule is invalid.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SynonymError {
+pub enum SynonymError {
     #[error("has more than one `=>`")]
     SecondArrow,
     #[error("exceeds the limit of {max_synonyms} synonyms of {max_words} words each")]
@@ -65,7 +65,6 @@ impl From<String> for AnalysisError {
     }
 }
 
-/// For the released functions, which return the message.
 impl From<AnalysisError> for String {
     fn from(error: AnalysisError) -> String {
         error.to_string()

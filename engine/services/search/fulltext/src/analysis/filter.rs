@@ -10,7 +10,7 @@ use super::{
     tokenizer::Grams,
 };
 use crate::{
-    edition::Edition,
+    legacy::Edition,
     options::{Options, text_of},
 };
 use frostem::{Algorithm, Stemmer};

@@ -12,7 +12,7 @@ mod synonyms;
 mod terms;
 mod tokenizer;
 
-use crate::edition::Edition;
+use crate::legacy::Edition;
 use characters::CharacterFilter;
 pub(crate) use error::AnalysisError;
 use filter::Filter;
@@ -152,7 +152,7 @@ impl PartialEq for Analyzer {
 }
 
 impl Analysis for Analyzer {
-    fn places(&self, text: &str) -> Vec<TermSlot> {
+    fn slots(&self, text: &str) -> Vec<TermSlot> {
         let tokens = self.run(text);
         let begin = |token: &Token| token.position - token.step;
         let continues = |previous: &Token, next: &Token| {

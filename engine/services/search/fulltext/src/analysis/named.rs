@@ -5,7 +5,7 @@ use super::{
     Analyzer, CharacterFilter, Filter, Tokenizer,
     filter::{FOLDED, languages, stop_words},
 };
-use crate::{edition::Edition, options::Options};
+use crate::{legacy::Edition, options::Options};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,

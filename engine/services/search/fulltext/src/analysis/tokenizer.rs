@@ -2,7 +2,7 @@
 
 use super::error::AnalysisError;
 use super::{Token, Tokens, regex};
-use crate::{edition::Edition, options::Options};
+use crate::{legacy::Edition, options::Options};
 use ::regex::Regex;
 use icu_segmenter::WordSegmenter;
 use std::{ops::Range, sync::LazyLock};
@@ -391,21 +391,5 @@ impl Tokens {
             bytes.start += length;
         }
         self.mark(bytes);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    proptest::proptest! {
-        #![proptest_config(crate::seeded())]
-
-        #[test]
-        fn tokenizer_fast_path_matches_unicode_word_segmentation(text in "[aZ19 \n._,;:'’\"(é日カ-]{0,24}") {
-            let tokens = Tokenizer::Standard(Emoji::Dropped).cut(&text);
-            let found: Vec<&str> = tokens.iter().map(|(term, _)| term).collect();
-            assert_eq!(found, text.unicode_words().collect::<Vec<_>>());
-        }
     }
 }

@@ -1,9 +1,11 @@
 //! Validates and analyses a document, so that indexing it cannot fail.
 
-use super::error::{DocumentError, ValueError};
-use super::{Definition, Encoding, Field, Kind, TIMESTAMP};
+use super::{
+    Definition, Encoding, Field, Kind, TIMESTAMP,
+    error::{DocumentError, ValueError},
+};
 use crate::{
-    Analyzer, Mutant,
+    Analyzer,
     options::{Options, listed, text_of},
     part::layout::{self, Terms},
     source::Flattened,
@@ -73,17 +75,12 @@ impl Definition {
     pub(crate) fn prepare(
         &self,
         flat: &Flattened<'_>,
-        mutant: Option<Mutant>,
     ) -> Result<(Vec<Prepared>, Prepared), DocumentError> {
         self.check_nested_objects(flat.inner_first.len())?;
         self.check_timestamp(flat)?;
         let mut entries = self.entries(flat)?;
         entries.sort_by_key(|entry| (entry.object, entry.slot));
-        let gap = if planted!(mutant, ValuesJoined) {
-            0
-        } else {
-            GAP
-        };
+        let gap = if planted!("values-joined") { 0 } else { GAP };
         let mut total_bytes = 0;
         let mut prepare = |number: usize, mut document: Prepared| {
             let own = &entries[entries.partition_point(|entry| entry.object < number)..];

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     date::{DateFormat, Rounding, Zone},
-    edition::Edition,
+    legacy::Edition,
     options::{Options, fits, listed, text_of},
     source::Scalar,
 };

@@ -18,7 +18,6 @@ use std::net::{IpAddr, Ipv6Addr};
 
 /// The relation of a document's interval to that of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Relation {
     /// They have a value in common.
     Intersects,

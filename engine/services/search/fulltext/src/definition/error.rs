@@ -9,7 +9,7 @@ use crate::{
 
 /// The reason why settings or mappings are invalid, or cannot be changed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum MappingError {
+pub enum MappingError {
     /// A message from [`Options`](crate::options::Options), or from the parser of an option's value.
     #[error("{0}")]
     Options(String),
@@ -108,7 +108,6 @@ impl From<MappingError> for Error {
     }
 }
 
-/// For the released functions, which return the message.
 impl From<MappingError> for String {
     fn from(error: MappingError) -> String {
         error.to_string()
@@ -157,7 +156,6 @@ impl From<String> for ValueError {
     }
 }
 
-/// For the released functions, which return the message.
 impl From<ValueError> for String {
     fn from(error: ValueError) -> String {
         error.to_string()

@@ -68,7 +68,6 @@ impl Kind {
 
 /// The way in which a field's values are mapped to those of its [`Kind`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Encoding {
     /// They are stored as they are.
     Plain,
@@ -166,7 +165,7 @@ pub struct Field {
     /// Whether the terms of a text field may be sorted and aggregated.
     pub(crate) has_fielddata: bool,
     /// The parameters `k1` and `b` of BM25.
-    pub(crate) bm25: (f32, f32),
+    pub bm25: (f32, f32),
 }
 
 /// The default parameters of BM25.

@@ -17,7 +17,7 @@ use crate::{
     Analyzer,
     analysis::Analyzers,
     date::duration,
-    edition::Edition,
+    legacy::Edition,
     options::{Options, instead, listed, text_of},
     part::layout,
     source::MAX_NESTING,
@@ -52,7 +52,7 @@ const STATE: &str = "saved_state";
 
 /// The indexing format of new fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
+pub enum Format {
     /// The format from before data version 17, unless the index already has extended fields.
     Original,
     /// The format that applies all mapping options.
@@ -65,7 +65,7 @@ pub struct Definition {
     settings: Value,
     /// The mapping of each field and object by path, without `properties`. The document root has the empty path.
     mappings: BTreeMap<String, Value>,
-    analyzers: Arc<Analyzers>,
+    pub(crate) analyzers: Arc<Analyzers>,
     fields: Vec<Field>,
     slots: BTreeMap<String, usize>,
     pub(crate) schema: tantivy::schema::Schema,
@@ -83,7 +83,7 @@ impl Definition {
     }
 
     /// Returns the initial state, without even the id field, which the first change adds.
-    pub(crate) fn empty(edition: Edition) -> Definition {
+    pub fn empty(edition: Edition) -> Definition {
         Definition {
             settings: json!({}),
             mappings: BTreeMap::new(),
@@ -102,7 +102,7 @@ impl Definition {
     }
 
     /// Returns the settings in the form that [`restore`](Self::restore) reads.
-    pub(crate) fn saved_settings(&self) -> Value {
+    pub fn saved_settings(&self) -> Value {
         let mut settings = self.settings.clone();
         if let Some(slot) = self.extended_from {
             settings[EXTENDED_FROM] = slot.into();
@@ -114,7 +114,7 @@ impl Definition {
     }
 
     /// Restores a definition whose first slots hold the fields in `order`.
-    pub(crate) fn restore(
+    pub fn restore(
         mut settings: Value,
         mappings: &Value,
         order: &[String],
@@ -151,7 +151,8 @@ impl Definition {
         Ok(self.changed_in(Format::Original, settings, mappings)?)
     }
 
-    pub(crate) fn changed_in(
+    /// Like [`changed`](Self::changed), with the format of the new fields.
+    pub fn changed_in(
         &self,
         format: Format,
         settings: &Value,
@@ -337,7 +338,8 @@ impl Definition {
         let level = self.level_around(path);
         let included_in = self.including_levels(path);
         for field in &mut fields {
-            (field.level, field.included_in) = (level, included_in.clone());
+            field.level = level;
+            field.included_in = included_in.clone();
         }
         fields[0].subfields = fields[1..].iter().map(|field| field.slot).collect();
         for subfield in &mut fields[1..] {

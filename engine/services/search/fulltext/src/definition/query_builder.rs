@@ -60,7 +60,7 @@ pub enum FieldStrategy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mismatch {
     /// Unknown fields and values of the wrong type are errors.
-    Refused,
+    Rejected,
     /// Unknown fields match nothing, and values of the wrong type are errors.
     FieldsForgiven,
     /// Unknown fields and values of the wrong type both match nothing.
@@ -116,7 +116,7 @@ impl<'a> QueryBuilder<'a> {
             fields,
             spread: FieldStrategy::ByWord,
             others: 0.3,
-            mismatch: Mismatch::Refused,
+            mismatch: Mismatch::Rejected,
         }
     }
 
@@ -216,7 +216,7 @@ impl<'a> QueryBuilder<'a> {
     }
 
     fn by_word(&self, targets: &[Target<'_>], text: &str) -> Result<Option<Query>, ValueError> {
-        let slots = self.context.analyzer(targets[0].field).places(text);
+        let slots = self.context.analyzer(targets[0].field).slots(text);
         Query::check_clauses(slots.len() * targets.len())?;
         let words = slots.iter().filter_map(|slot| {
             Query::best(
@@ -256,7 +256,7 @@ impl<'a> QueryBuilder<'a> {
             };
             match self.definition.queried(name) {
                 Some(field) => add(field),
-                None if self.mismatch == Mismatch::Refused && !name.contains('*') => {
+                None if self.mismatch == Mismatch::Rejected && !name.contains('*') => {
                     add(self.definition.known(name)?)
                 }
                 None => self.definition.fields[1..]

@@ -1,16 +1,14 @@
 //! The parts of a definition that data version 22 added: alias options, blocks and limits.
 
-use super::Definition;
-use super::error::MappingError;
+use super::{Definition, error::MappingError};
 use crate::{
     Error,
-    analysis::Analyzers,
-    edition::Edition,
+    legacy::Edition,
     options::{Options, fits, text_of},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 /// The settings under `blocks`, each of which rejects document writes.
 const BLOCKS: [&str; 3] = ["write", "read_only", "read_only_allow_delete"];
@@ -79,38 +77,9 @@ pub(super) fn check_settings(options: &Options<'_>) -> Result<(), MappingError> 
 }
 
 impl Definition {
-    /// Returns the definition with the options of data version 22 enabled.
-    pub(crate) fn upgraded(&self) -> Definition {
-        let mut next = self.clone();
-        next.state.edition = Edition::Upgraded;
-        next.analyzers = Arc::new(Analyzers::unchecked(
-            &self.settings["analysis"],
-            Edition::Upgraded,
-        ));
-        next.extended_from.get_or_insert(self.fields.len());
-        next
-    }
-
-    /// Returns the definition with the options of data version 29 enabled. It keeps its analysis and its similarities.
-    pub(crate) fn upgraded_to_29(&self) -> Definition {
-        let mut next = if self.state.edition.has_all_options() {
-            self.clone()
-        } else {
-            self.upgraded()
-        };
-        next.state.has_version_29_options = true;
-        next
-    }
-
     /// Returns the name of the data stream that the index backs.
     pub fn data_stream(&self) -> Option<&str> {
         self.state.data_stream.as_deref()
-    }
-
-    /// Returns whether the index analyzes text as before data version 22.
-    #[doc(hidden)]
-    pub fn has_old_analysis(&self) -> bool {
-        self.state.edition < Edition::Version22
     }
 
     /// Returns whether the index is closed, which rejects searches and document operations.
@@ -171,71 +140,5 @@ impl Definition {
             .map(|name| self.alias_options(name)?.get("filter"));
         let filters: Vec<&Value> = filters.collect::<Option<_>>()?;
         Some(json!({"bool": {"should": filters, "minimum_should_match": 1}}))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Definition, Edition};
-    use serde_json::{Value, json};
-
-    fn restored(definition: &Definition) -> Definition {
-        let order: Vec<String> = definition
-            .fields
-            .iter()
-            .map(|field| field.name.clone())
-            .collect();
-        Definition::restore(definition.saved_settings(), &definition.mappings(), &order)
-            .expect("it loads")
-    }
-
-    #[test]
-    fn an_index_keeps_the_analysis_and_similarity_of_its_data_version() {
-        let settings = json!({"similarity.default": {"type": "BM25", "b": 0}});
-        let mappings = json!({"properties": {"f": {"type": "text", "analyzer": "english"}}});
-        assert!(Definition::new_needs_version_29(&settings, &Value::Null));
-        assert!(Definition::new_needs_version_29(&Value::Null, &mappings));
-        assert!(!Definition::new_needs_version_29(
-            &Value::Null,
-            &json!({"properties": {"f": {"type": "text"}}})
-        ));
-
-        for (edition, terms, b) in [(Edition::Version22, 1, 0.75), (Edition::Current, 2, 0.0)] {
-            let created = Definition::empty(edition)
-                .changed(&settings, &mappings)
-                .expect("it is valid");
-            let definition = restored(&created.upgraded_to_29());
-            let field = definition.known("f").expect("it is mapped");
-            assert_eq!(field.analyzer.tokens("how the tea").iter().count(), terms);
-            assert_eq!(field.bm25, (1.2, b));
-            assert!(!definition.has_old_analysis());
-        }
-    }
-
-    #[test]
-    fn limits_and_optional_date_sections_start_with_the_upgrade() {
-        let limit = json!({"mapping.total_fields.limit": 1});
-        let field = |name: &str| json!({"properties": {name: {"type": "long"}}});
-        let date = json!({"properties": {"a": {"type": "date", "format": "yyyy[-MM]"}}});
-        let empty = Definition::empty(Edition::Version22)
-            .changed(&Value::Null, &Value::Null)
-            .expect("it is valid");
-        assert!(empty.changed(&Value::Null, &date).is_err());
-        assert!(empty.needs_version_29(&Value::Null, &date));
-        assert!(empty.needs_version_29(&limit, &Value::Null));
-        assert!(!empty.needs_version_29(&Value::Null, &field("a")));
-
-        let full = empty.changed(&limit, &field("a")).expect("it is valid");
-        let over = full
-            .changed(&Value::Null, &field("b"))
-            .expect("the limit is not enforced yet");
-        assert_eq!(
-            over.saved_settings()["saved_state"],
-            json!({"edition": "current", "is_closed": false, "aliases": {}})
-        );
-
-        let upgraded = restored(&over.upgraded_to_29());
-        assert!(upgraded.changed(&Value::Null, &field("b")).is_ok());
-        assert!(upgraded.changed(&Value::Null, &field("c")).is_err());
     }
 }

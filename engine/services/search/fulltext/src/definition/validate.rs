@@ -6,7 +6,7 @@
 use super::error::MappingError;
 use super::{Definition, Format, field::read_bm25, limits::MAPPING_LIMITS};
 use crate::{
-    edition::Edition,
+    legacy::Edition,
     options::{Options, listed, text_of},
 };
 use serde_json::Value;
@@ -27,88 +27,20 @@ const TYPED: [(&str, &[&str]); 3] = [
     ("ignore_above", &["keyword", "wildcard"]),
     ("scaling_factor", &["scaled_float"]),
 ];
-/// The names in a definition that may select analysis which data version 29 changed.
-const CHANGED_ANALYSIS: [&str; 3] = ["english", "snowball", "elision"];
-
-fn has_changed_analysis(value: &Value) -> bool {
-    match value {
-        Value::String(name) => CHANGED_ANALYSIS.contains(&name.as_str()),
-        Value::Array(items) => items.iter().any(has_changed_analysis),
-        Value::Object(members) => members.values().any(has_changed_analysis),
-        _ => false,
-    }
-}
 
 impl Definition {
-    /// Returns whether a valid new index would be rejected, or behave differently, before data version 29.
-    #[doc(hidden)]
-    pub fn new_needs_version_29(settings: &Value, mappings: &Value) -> bool {
-        let Ok(earlier) = Definition::empty(Edition::Version22).changed(settings, mappings) else {
-            return true;
-        };
-        has_changed_analysis(settings)
-            || has_changed_analysis(mappings)
-            || !earlier.settings["similarity"]["default"].is_null()
-            || MAPPING_LIMITS
-                .iter()
-                .any(|name| !earlier.settings["mapping"][name].is_null())
-    }
-
-    /// Like [`new_needs_version_29`](Self::new_needs_version_29), for a change of this index.
-    #[doc(hidden)]
-    pub fn needs_version_29(&self, settings: &Value, mappings: &Value) -> bool {
-        if self.state.has_version_29_options {
-            return false;
-        }
-        let upgraded = self.upgraded_to_29();
-        let Ok(next) = upgraded.changed_in(Format::Extended, settings, mappings) else {
-            return false;
-        };
-        let is_changed = |name| next.settings["mapping"][name] != self.settings["mapping"][name];
-        let is_affected = MAPPING_LIMITS.into_iter().any(is_changed)
-            || next.fields.iter().any(|field| field.format.has_sections());
-        is_affected && upgraded.validate_change(settings, mappings).is_ok()
-    }
-
-    /// Validates the settings and mappings of a new index. Returns whether they need an
-    /// [`ExtendedCommand`](crate::ExtendedCommand).
-    pub fn validate_new(settings: &Value, mappings: &Value) -> Result<bool, String> {
-        Ok(Definition::validate_new_in(
-            Edition::Current,
-            settings,
-            mappings,
-        )?)
-    }
-
-    pub(crate) fn validate_new_in(
-        edition: Edition,
-        settings: &Value,
-        mappings: &Value,
-    ) -> Result<bool, MappingError> {
-        let empty = Definition::empty(edition);
+    /// Validates the settings and mappings of a new index.
+    pub fn validate_new(settings: &Value, mappings: &Value) -> Result<(), String> {
+        let empty = Definition::empty(Edition::Current);
         let next = empty.changed_in(Format::Extended, settings, mappings)?;
-        let has_defaults = FIELD_DEFAULTS
-            .iter()
-            .any(|(key, _)| !next.settings["mapping"][key].is_null());
-        Ok(empty.validate(&next)? || has_defaults)
+        Ok(empty.validate(&next)?)
     }
 
-    /// Returns whether a change is valid only once the store has been [upgraded](crate::ExtendedCommand::Upgrade).
-    pub fn needs_upgrade(&self, settings: &Value, mappings: &Value) -> bool {
-        !self.state.edition.has_all_options()
-            && self.validate_change(settings, mappings).is_err()
-            && self.upgraded().validate_change(settings, mappings).is_ok()
-    }
-
-    /// Like [`needs_upgrade`](Self::needs_upgrade), for a new index.
-    pub fn new_needs_upgrade(settings: &Value, mappings: &Value) -> bool {
-        Definition::validate_new_in(Edition::Original, settings, mappings).is_err()
-            && Definition::validate_new(settings, mappings).is_ok()
-    }
-
-    /// Like [`validate_new`](Self::validate_new), for a change of this index.
-    pub fn validate_change(&self, settings: &Value, mappings: &Value) -> Result<bool, String> {
-        let next = self.changed_in(Format::Extended, settings, mappings)?;
+    /// Validates a change of this index, under the rules of an [upgraded](crate::ExtendedCommand::UpgradeTo29) store.
+    pub fn validate_change(&self, settings: &Value, mappings: &Value) -> Result<(), String> {
+        let next = self
+            .upgraded_to_29()
+            .changed_in(Format::Extended, settings, mappings)?;
         check_unchanged(
             "index.mapping",
             &self.settings["mapping"],
@@ -124,14 +56,12 @@ impl Definition {
     }
 
     /// Validates only what changed, so that an index with an option that is now rejected can still be updated.
-    fn validate(&self, next: &Definition) -> Result<bool, MappingError> {
+    fn validate(&self, next: &Definition) -> Result<(), MappingError> {
         self.validate_settings(next)?;
-        let mut is_extended = false;
         for (path, new) in &next.mappings {
-            is_extended |=
-                validate_mapping(path, self.mappings.get(path).unwrap_or(&Value::Null), new)?;
+            validate_mapping(path, self.mappings.get(path).unwrap_or(&Value::Null), new)?;
         }
-        Ok(is_extended)
+        Ok(())
     }
 
     fn validate_settings(&self, next: &Definition) -> Result<(), MappingError> {
@@ -176,9 +106,9 @@ impl Definition {
     }
 }
 
-fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, MappingError> {
+fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<(), MappingError> {
     if old == new {
-        return Ok(false);
+        return Ok(());
     }
     if !old.is_null() {
         check_unchanged(path, old, new, &IMMUTABLE)?;
@@ -194,7 +124,6 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, Mappin
 
     validate_options(path, old, new)?;
 
-    let mut is_extended = needs_extension(new);
     for (name, subfield) in Options::of("fields", &new["fields"])?.others() {
         let path = format!("{path}.{name}");
         let known = &old["fields"][name];
@@ -202,7 +131,7 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, Mappin
         if let Some(key) = unsupported.find(|key| subfield[key] != known[key]) {
             return Err(MappingError::UnsupportedInSubfield { path, key });
         }
-        is_extended |= validate_mapping(&path, known, subfield)? || new["type"] == "completion";
+        validate_mapping(&path, known, subfield)?;
     }
 
     if new["dynamic_templates"] != old["dynamic_templates"] {
@@ -216,10 +145,10 @@ fn validate_mapping(path: &str, old: &Value, new: &Value) -> Result<bool, Mappin
             if template["mapping"].to_string().contains("{name}") {
                 return Err(MappingError::NamePlaceholder { name: name.clone() });
             }
-            is_extended |= validate_mapping(name, &Value::Null, &template["mapping"])?;
+            validate_mapping(name, &Value::Null, &template["mapping"])?;
         }
     }
-    Ok(is_extended)
+    Ok(())
 }
 
 /// Rejects new options that the field would ignore.
@@ -279,54 +208,4 @@ fn check_unchanged(
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Definition, Format};
-    use holdfast_lucene::Number;
-    use serde_json::{Value, json};
-
-    #[test]
-    fn fields_of_earlier_versions_are_indexed_as_before() {
-        let mappings = |name: &str| {
-            let scaled = json!({"type": "scaled_float", "scaling_factor": 10});
-            json!({"properties": {name: {"properties": {"price": scaled, "title": {"type": "search_as_you_type"}}}}})
-        };
-        let settings = json!({"mapping.source.mode": "synthetic"});
-        assert!(Definition::validate_new(&settings, &Value::Null).is_err());
-
-        let old = Definition::restore(settings, &mappings("old"), &[]).expect("it loads");
-        assert_eq!(old.saved_settings(), *old.settings());
-        assert_eq!(
-            old.validate_change(&Value::Null, &mappings("old")),
-            Ok(false)
-        );
-        assert_eq!(
-            old.validate_change(&Value::Null, &mappings("new")),
-            Ok(true)
-        );
-
-        let both = old
-            .changed_in(Format::Extended, &Value::Null, &mappings("new"))
-            .expect("it is valid");
-        let order: Vec<String> = both
-            .fields()
-            .iter()
-            .map(|field| field.name.clone())
-            .collect();
-        let restored =
-            Definition::restore(both.saved_settings(), &both.mappings(), &order).expect("it loads");
-        for definition in [both, restored] {
-            let stored = |name| {
-                definition
-                    .known(name)
-                    .and_then(|field| field.number("1.26"))
-            };
-            assert_eq!(stored("old.price"), Ok(Number::Real(1.26)));
-            assert_eq!(stored("new.price"), Ok(Number::Real(1.3)));
-            assert!(definition.field("old.title._2gram").is_none());
-            assert!(definition.field("new.title._2gram").is_some());
-        }
-    }
 }

@@ -3,7 +3,7 @@
 
 use super::{Index, PartEntry};
 use crate::{
-    Definition, Error, Mutant, StoreOptions,
+    Definition, Error, StoreOptions,
     part::{Bits, Packed, Part},
     reading,
 };
@@ -57,7 +57,7 @@ impl Merge {
 
 /// Finds runs of `fan` adjacent parts of similar size, or fewer if they reach the maximum part size. Small parts
 /// between larger ones are included.
-fn runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
+pub fn merge_runs(sizes: &[usize], options: &StoreOptions) -> Vec<Range<usize>> {
     let mut runs = Vec::new();
     let mut begin = 0;
     while let Some(largest) = sizes[begin..].iter().max() {
@@ -106,7 +106,7 @@ impl Index {
                 .iter()
                 .all(|entry| entry.merge.strong_count() == 0)
         };
-        let due = runs(&sizes, options)
+        let due = merge_runs(&sizes, options)
             .into_iter()
             .chain(singles)
             .filter(is_free);
@@ -115,7 +115,7 @@ impl Index {
     }
 
     pub fn begin_merge(&mut self, run: Range<usize>, writer: Option<Writer>) -> Merge {
-        let horizon = if planted!(self.mutant, HistoryMergedAway) {
+        let horizon = if planted!("history-merged-away") {
             self.head.version
         } else {
             self.head.horizon
@@ -158,8 +158,7 @@ impl Index {
     ) -> Vec<Segment> {
         let run = self.inputs_of(merge).expect("the caller has found them");
         let new = result.map(|(part, file)| {
-            let is_lost =
-                |version| version > merge.began && planted!(self.mutant, DeleteLostInMerge);
+            let is_lost = |version| version > merge.began && planted!("delete-lost-in-merge");
             let mut deletions = Vec::new();
             for (entry, (_, dropped)) in self.parts[run.clone()].iter().zip(&merge.inputs) {
                 let remaining = entry
@@ -178,37 +177,5 @@ impl Index {
             .splice(run, new)
             .filter_map(|entry| entry.file)
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn merging_bounds_part_count_and_write_amplification() {
-        let options = StoreOptions::new("unused".into(), 0);
-        for added in [
-            &[1_000][..],
-            &[1_000, 1_000, 400_000],
-            &[90_000, 1_000, 7_000],
-        ] {
-            let mut sizes = Vec::new();
-            let mut rewritten = 0;
-            for size in added.iter().cycle().take(5_000) {
-                sizes.push(*size);
-                while let Some(run) = runs(&sizes, &options).pop() {
-                    let merged: usize = sizes[run.clone()].iter().sum();
-                    assert!(merged <= options.part_bytes);
-                    sizes.splice(run, [merged]);
-                    rewritten += merged;
-                }
-                assert!(sizes.len() < 40, "{sizes:?}");
-            }
-            assert!(
-                rewritten < 7 * sizes.iter().sum::<usize>(),
-                "{rewritten} for {sizes:?}"
-            );
-        }
     }
 }

@@ -8,14 +8,14 @@ mod tombstones;
 mod write;
 
 use crate::{
-    ConditionalWrite, Definition, Error, ErrorKind, Mutant, View,
+    ConditionalWrite, Definition, Error, ErrorKind, View,
     definition::Prepared,
     part::{Live, Packed, Part},
 };
 use fnv::FnvHashMap;
 use holdfast_planted::planted;
 use holdfast_segments::Segment;
-pub use merge::{Merge, Merged};
+pub use merge::{Merge, Merged, merge_runs};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -88,7 +88,6 @@ pub(crate) struct Index {
     pub quarantine: Option<Quarantine>,
     /// The most recently requested view.
     view: Option<Arc<View>>,
-    mutant: Option<Mutant>,
 }
 
 /// The state of an index with a corrupt file that no other replica can supply. It rejects reads, and keeps the changes
@@ -183,7 +182,7 @@ impl PartEntry {
 }
 
 impl Index {
-    pub fn new(head: Head, definition: Definition, mutant: Option<Mutant>) -> Index {
+    pub fn new(head: Head, definition: Definition) -> Index {
         Index {
             head,
             definition: Arc::new(definition),
@@ -192,7 +191,6 @@ impl Index {
             tombstones: Tombstones::default(),
             quarantine: None,
             view: None,
-            mutant,
         }
     }
 
@@ -269,7 +267,7 @@ impl Index {
             );
             return Err(ErrorKind::Expired.because(message));
         }
-        let is_stale = version.is_none() && planted!(self.mutant, ViewKept);
+        let is_stale = version.is_none() && planted!("view-kept");
         if let Some(view) = self
             .view
             .as_ref()
@@ -289,7 +287,6 @@ impl Index {
             requested,
             self.definition.clone(),
             parts.collect(),
-            self.mutant,
         );
         Ok(self.view.insert(Arc::new(view)).clone())
     }

@@ -1,10 +1,11 @@
 //! Adds, replaces and deletes documents.
 
 use super::Index;
-use crate::definition::DocumentError;
 use crate::{
-    Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Mutant, Written,
-    definition::Prepared, part::layout, source,
+    Action, ConditionalWrite, Document, Effect, Error, ErrorKind, ExternalVersion, Written,
+    definition::{DocumentError, Prepared},
+    part::layout,
+    source,
 };
 use holdfast_planted::planted;
 use std::{borrow::Cow, sync::Arc};
@@ -164,9 +165,7 @@ impl Index {
             .prepare(id, &source, routing.as_deref())
             .map_err(rejection)?;
         let version = self.advance(now);
-        if let Some(old) =
-            old.filter(|old| old.part.is_some() || !planted!(self.mutant, BufferNotAsked))
-        {
+        if let Some(old) = old.filter(|old| old.part.is_some() || !planted!("buffer-not-asked")) {
             self.delete(id, old, version);
         }
         self.add(id, documents, version, revision);
@@ -226,7 +225,7 @@ impl Index {
         }
         let flat = self.definition.flatten(source)?;
         let mut definition = self.definition.covering(&flat.scalars)?;
-        let (nested, mut document) = definition.prepare(&flat, self.mutant)?;
+        let (nested, mut document) = definition.prepare(&flat)?;
         if let Some(routing) = routing {
             if routing.len() > MAX_ID_BYTES {
                 return Err(DocumentError::RoutingTooLong {
@@ -273,7 +272,7 @@ impl Index {
     }
 
     fn delete(&mut self, id: &str, old: Found, version: u64) {
-        if !planted!(self.mutant, ViewKept) {
+        if !planted!("view-kept") {
             self.forget_view();
         }
         let Some(entry) = old.part.map(|position| &mut self.parts[position]) else {

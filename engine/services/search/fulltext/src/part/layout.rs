@@ -100,7 +100,8 @@ impl Terms {
                 .push(char::from_u32(number).unwrap_or(char::MAX));
         }
         self.packed.push_str(term);
-        (self.count, self.position) = (self.count + 1, position);
+        self.count += 1;
+        self.position = position;
     }
 }
 

@@ -204,11 +204,9 @@ impl<'a> Disjunction<'a> {
             }
             if *doc == self.doc {
                 let score = f64::from(cursor.score());
-                (sum, best, count) = (
-                    sum + score,
-                    if score > best { score } else { best },
-                    count + 1,
-                );
+                sum += score;
+                best = if score > best { score } else { best };
+                count += 1;
             }
         }
         self.score = self.combined(best, sum) as f32;

@@ -9,7 +9,6 @@ use std::sync::Arc;
 ///
 /// Joins, scoring functions and nearest neighbours are evaluated first, and take part in a search as [`Scored`] matches.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Clause {
     /// A query that Lucene's syntax can express.
     Query(Query),

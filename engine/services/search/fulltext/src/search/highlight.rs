@@ -136,9 +136,9 @@ impl<'a> Highlighter<'a> {
         for (_, phrase) in self.phrases.iter().filter(|(name, _)| applies(name)) {
             let mut matcher = Matcher::new(phrase);
             for (position, (word, (_, terms))) in
-                matcher.words.iter_mut().zip(&phrase.places).enumerate()
+                matcher.words.iter_mut().zip(&phrase.slots).enumerate()
             {
-                let is_open = phrase.ends_open && position + 1 == phrase.places.len();
+                let is_open = phrase.ends_open && position + 1 == phrase.slots.len();
                 let fitting = tokens.iter().filter(|(text, _)| {
                     terms
                         .iter()

@@ -10,7 +10,6 @@ use tantivy::{DocSet, TERMINATED, postings::Postings, schema::IndexRecordOption}
 
 /// A rule of an interval query.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Intervals {
     /// One occurrence of a term that passes a test.
     Term(Test),
@@ -24,7 +23,6 @@ pub enum Intervals {
 
 /// The arrangement of intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum IntervalOrder {
     /// In the given order, without overlaps.
     Ordered,
@@ -36,7 +34,6 @@ pub enum IntervalOrder {
 
 /// A relation between an interval and the intervals of another rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(
     missing_docs,
     reason = "the names are those of Elasticsearch's filters"

@@ -25,7 +25,7 @@ mod top;
 mod values;
 
 use crate::{
-    Definition, Document, Error, Mutant,
+    Definition, Document, Error,
     index::Head,
     part::{Live, Part},
 };
@@ -61,7 +61,6 @@ pub struct View {
     /// The field statistics, indexed by slot.
     statistics: Arc<[OnceLock<Box<Statistics>>]>,
     restriction: Restriction,
-    mutant: Option<Mutant>,
 }
 
 /// A condition that every search of a view applies.
@@ -108,7 +107,6 @@ impl View {
         version: u64,
         definition: Arc<Definition>,
         parts: Vec<(Arc<Part>, Arc<Live>)>,
-        mutant: Option<Mutant>,
     ) -> View {
         let statistics = definition
             .fields()
@@ -124,13 +122,12 @@ impl View {
             parts,
             statistics,
             restriction: Restriction::None,
-            mutant,
         }
     }
 
     /// Returns a view without documents, against which queries can be validated.
     pub fn empty(definition: Arc<Definition>) -> View {
-        View::new(&Head::default(), 0, definition, Vec::new(), None)
+        View::new(&Head::default(), 0, definition, Vec::new())
     }
 
     pub(crate) fn with_alias_filter(&self, filter: Value) -> View {

@@ -5,7 +5,6 @@ use crate::{Error, ErrorKind, part::Members};
 
 /// The place of a nested object within its document.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Position {
     /// The nested paths that lead to the object, outermost first, each with the offset in its parent.
     pub steps: Vec<(String, u32)>,

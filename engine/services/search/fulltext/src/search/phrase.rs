@@ -46,7 +46,7 @@ pub(super) struct Matcher {
 
 impl Matcher {
     pub fn new(phrase: &Phrase) -> Matcher {
-        let slots = &phrase.places;
+        let slots = &phrase.slots;
         let words = slots.iter().enumerate().map(|(index, (offset, terms))| {
             let is_duplicate = |other: &usize| {
                 slots[*other].0 != *offset

@@ -200,7 +200,7 @@ impl<'a> Planner<'a> {
             Test::Term(text) if slot > 0 => std::slice::from_ref(text),
             Test::Synonyms(texts) => texts,
             Test::Phrase(phrase) if field.kind == Kind::Text => {
-                let closed = &phrase.places[..phrase.places.len() - usize::from(phrase.ends_open)];
+                let closed = &phrase.slots[..phrase.slots.len() - usize::from(phrase.ends_open)];
                 let words = closed
                     .iter()
                     .map(|(_, texts)| find(texts))
@@ -354,8 +354,8 @@ impl<'a> Plan<'a> {
                     .iter()
                     .map(|terms| in_part(terms).cloned().collect())
                     .collect();
-                terms.resize(phrase.places.len(), Vec::new());
-                for prefix in phrase.places[words.len()..]
+                terms.resize(phrase.slots.len(), Vec::new());
+                for prefix in phrase.slots[words.len()..]
                     .iter()
                     .flat_map(|(_, prefixes)| prefixes)
                 {

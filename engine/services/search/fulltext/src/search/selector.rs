@@ -1,7 +1,7 @@
 //! Selects terms from the dictionary of a field.
 
 use super::View;
-use crate::{Error, Mutant, part::PartField};
+use crate::{Error, part::PartField};
 use holdfast_lucene::{End, Fuzzy, Pattern, PatternState, Test};
 use holdfast_planted::planted;
 use levenshtein_automata::{DFA, Distance, LevenshteinAutomatonBuilder, SINK_STATE};
@@ -213,7 +213,7 @@ impl View {
             .iter()
             .zip(&term.in_parts)
             .map(|((part, live), term)| match term {
-                Some(term) if planted!(self.mutant, DeletedCounted) => Ok(term.doc_freq),
+                Some(term) if planted!("deleted-counted") => Ok(term.doc_freq),
                 Some(term) => live.count_with(part, slot, term),
                 None => Ok(0),
             });

@@ -11,7 +11,6 @@ pub fn with_cancellation<T>(waiting: &Weak<()>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Fails if the caller of the current search is no longer waiting.
-#[doc(hidden)]
 pub fn check() -> Result<(), Error> {
     if WAITING.is_set() && WAITING.with(Weak::strong_count) == 0 {
         Err(

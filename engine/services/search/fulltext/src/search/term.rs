@@ -184,7 +184,8 @@ impl<'a> TermCursor<'a> {
                 while let Some((last, peak)) = peaks.blocks.get(self.block)
                     && (*last < target || peak * self.stretch <= self.floor)
                 {
-                    (target, self.block) = (target.max(last + 1), self.block + 1);
+                    target = target.max(last + 1);
+                    self.block += 1;
                 }
             }
             if self.step_to(target) == END {

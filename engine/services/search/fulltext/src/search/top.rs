@@ -7,7 +7,7 @@ use super::{
     page::{Hit, Hits, Page},
     sorted::Sorted,
 };
-use crate::{Error, Mutant};
+use crate::Error;
 
 use holdfast_planted::planted;
 use std::{cmp::Reverse, collections::BinaryHeap};
@@ -107,9 +107,8 @@ impl<'a> TopScores<'a> {
     }
 
     fn collect(&mut self, matches: Matches<'_>) {
-        let mutant = matches.view.mutant;
         let (ceiling, ties_from) = match self.after {
-            Some((score, _)) if planted!(mutant, TiesSkipped) => (score, END),
+            Some((score, _)) if planted!("ties-skipped") => (score, END),
             Some((score, written)) => (score, matches.written_after(written)),
             None => (f32::INFINITY, 0),
         };
@@ -135,7 +134,7 @@ impl<'a> TopScores<'a> {
                     return;
                 }
                 raised = self.floor;
-                cursor.raise(if planted!(mutant, PrunedTooMuch) {
+                cursor.raise(if planted!("pruned-too-much") {
                     raised * 1.1
                 } else {
                     raised

@@ -3,7 +3,7 @@
 use super::{Absent, Store, names::check_name, parse};
 use crate::{
     AliasAction, AliasChange, Error, ErrorKind,
-    edition::Edition,
+    legacy::Edition,
     options::{Options, fits},
 };
 use serde_json::{Map, Value};
@@ -128,7 +128,7 @@ impl Store {
         });
         let mut all: BTreeMap<_, _> = current.collect();
         for (change @ AliasChange { alias, .. }, options) in &changes {
-            for name in self.resolve(&change.indexes, Absent::Refused)? {
+            for name in self.resolve(&change.indexes, Absent::Rejected)? {
                 let stream = self.indexes[&name].definition.data_stream();
                 let (aliases, all_options) = all.entry(name).or_default();
                 aliases.retain(|known, _| !fits(alias, known) || Some(known.as_str()) == stream);

@@ -10,11 +10,11 @@ mod templates;
 
 use crate::{
     Action, Command, ConditionalWrite, Definition, Document, Done, Error, ErrorKind,
-    ExtendedCommand, IndexInfo, Mutant, TemplateKind, View, Written,
+    ExtendedCommand, IndexInfo, TemplateKind, View, Written,
     definition::Format,
-    edition::Edition,
     files::Files,
     index::{Deferred, Head, ID_TIME_SHIFT, Index},
+    legacy::Edition,
     options::Options,
     reading,
 };
@@ -50,8 +50,6 @@ pub struct StoreOptions {
     pub part_bytes: usize,
     /// The number of parts per merge.
     pub fan: usize,
-    /// A planted bug.
-    pub mutant: Option<Mutant>,
 }
 
 impl StoreOptions {
@@ -65,7 +63,6 @@ impl StoreOptions {
             small_bytes: 256 << 10,
             part_bytes: 128 << 20,
             fan: 8,
-            mutant: None,
         }
     }
 }
@@ -207,7 +204,7 @@ impl Store {
                         .inspect_err(|_| drop(store.indexes.remove(name)))?;
                 }
                 ExtendedCommand::Close(names) | ExtendedCommand::Open(names) => {
-                    for name in store.resolve(names, Absent::Refused)? {
+                    for name in store.resolve(names, Absent::Rejected)? {
                         let index = store.index(&name)?;
                         Arc::make_mut(&mut index.definition).state.is_closed =
                             matches!(command, ExtendedCommand::Close(_));
@@ -237,20 +234,12 @@ impl Store {
         })
     }
 
-    /// Returns whether an [`ExtendedCommand`] has changed an index, which proves that all replicas support such
-    /// commands.
-    pub fn is_extended(&self) -> bool {
-        let mut indexes = self.indexes.values();
-        self.is_upgraded() || indexes.any(|index| index.definition.extended_from.is_some())
-    }
-
     /// Returns whether [`ExtendedCommand::Upgrade`] has been applied.
     pub fn is_upgraded(&self) -> bool {
         self.later.is_upgraded
     }
 
     /// Returns whether [`ExtendedCommand::UpgradeTo29`] has been applied.
-    #[doc(hidden)]
     pub fn is_version_29(&self) -> bool {
         self.is_version_29
     }
@@ -277,7 +266,8 @@ impl Store {
         now: i64,
         change: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<Done, Error>,
     ) -> Result<Done, Error> {
-        (self.common.applied, self.common.now) = (number, now.max(self.common.now));
+        self.common.applied = number;
+        self.common.now = now.max(self.common.now);
         self.expire();
         let done = change(self, disk)?;
         self.enforce_memory_limits(disk)?;
@@ -322,7 +312,8 @@ impl Store {
                     .into());
                 }
                 let pin = self.common.pin(*pin)?;
-                (pin.until, pin.note) = (pin.until.max(now.saturating_add(*keep)), note.clone());
+                pin.until = pin.until.max(now.saturating_add(*keep));
+                pin.note = note.clone();
             }
             Command::Unpin(pins) => {
                 let ended = self.common.pins.extract_if(.., |pin, _| {
@@ -368,18 +359,14 @@ impl Store {
         )?;
         let aliases = aliases::of_new_index(name, options.value("aliases"), edition)?;
         options.finish()?;
-        let index = Index::new(
-            Head::new(self.common.next_id(), name),
-            definition,
-            self.options.mutant,
-        );
+        let index = Index::new(Head::new(self.common.next_id(), name), definition);
         self.indexes.insert(name.to_owned(), index);
         self.change_aliases(aliases, &[])
             .inspect_err(|_| drop(self.indexes.remove(name)))
     }
 
     fn define(&mut self, names: &str, change: &Value, format: Format) -> Result<(), Error> {
-        let names = self.resolve(names, Absent::Refused)?;
+        let names = self.resolve(names, Absent::Rejected)?;
         let changed = names.iter().map(|name| {
             self.indexes[name].definition.changed_in(
                 format,
@@ -497,7 +484,7 @@ impl Store {
         if self.common.pins.len() == MAX_PINS {
             return Err(format!("too many open scrolls and points in time: the limit is {MAX_PINS}; close those no longer in use").into());
         }
-        let open = self.resolve_open(names, Absent::Refused)?;
+        let open = self.resolve_open(names, Absent::Rejected)?;
         let filters: Vec<_> = open
             .iter()
             .map(|name| {
@@ -536,7 +523,7 @@ impl Store {
             .pins
             .values()
             .rev()
-            .filter(|_| !planted!(self.options.mutant, PinIgnored));
+            .filter(|_| !planted!("search-pin-ignored"));
         let mut pinned = BTreeMap::new();
         pinned.extend(
             pins.flat_map(|pin| &pin.versions)

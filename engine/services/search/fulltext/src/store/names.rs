@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Absent {
     /// The name is an error.
-    Refused,
+    Rejected,
     /// The name is skipped.
     Skipped,
 }
@@ -23,7 +23,7 @@ impl Absent {
             .split(',')
             .filter(|name| !name.contains('*') && !name.starts_with('-') && *name != "_all");
         exact
-            .find(|_| self == Absent::Refused)
+            .find(|_| self == Absent::Rejected)
             .map_or(Ok(()), |name| Err(Error::no_index(name)))
     }
 }
@@ -106,7 +106,7 @@ impl Store {
                 .split(',')
                 .any(|name| name == index || self.indexes[index].head.aliases.contains_key(name))
         };
-        match closed.find(is_named).filter(|_| absent == Absent::Refused) {
+        match closed.find(is_named).filter(|_| absent == Absent::Rejected) {
             Some(name) => Err(Error::closed(&name)),
             None => Ok(found),
         }
@@ -114,7 +114,7 @@ impl Store {
 
     /// Resolves a name to exactly one index.
     pub(super) fn only(&self, name: &str) -> Result<String, Error> {
-        let mut names = self.resolve(name, Absent::Refused)?;
+        let mut names = self.resolve(name, Absent::Rejected)?;
         match names.len() {
             0 | 1 => names.pop().ok_or_else(|| Error::no_index(name)),
             _ => Err(format!(

@@ -2,7 +2,7 @@
 
 use super::{Common, Later, Store, StoreOptions};
 use crate::{
-    Definition, Error, Mutant,
+    Definition, Error,
     files::Files,
     index::{Deferred, Deletion, Head, Index, PartEntry, Quarantine, Tombstones},
     reading,
@@ -110,7 +110,6 @@ impl Store {
             Options {
                 directory: options.directory.clone(),
                 identity: options.identity,
-                mutant: None,
             },
         )?;
         Ok(Store {
@@ -157,7 +156,8 @@ impl Store {
             }
             _ => return Err(unreadable().into()),
         };
-        (self.common, self.later) = (common, later);
+        self.common = common;
+        self.later = later;
         self.is_version_29 = version.note == VERSION_29_FORMAT;
 
         let mut later_indexes = later_indexes.into_iter();
@@ -170,7 +170,6 @@ impl Store {
             let mut index = Index::new(
                 saved.head.clone(),
                 saved.definition().ok_or_else(unreadable)?,
-                self.options.mutant,
             );
             index.tombstones = tombstones;
             let parts = saved
@@ -187,7 +186,7 @@ impl Store {
             });
             match opened.collect() {
                 Ok(parts) => index.parts = parts,
-                Err(cause @ SegmentsError::Damaged { .. }) if self.quarantines => {
+                Err(cause @ SegmentsError::Corrupt { .. }) if self.quarantines => {
                     index.quarantine = Some(Quarantine {
                         unopened: parts,
                         ..Quarantine::new(&name, &cause)
@@ -205,12 +204,12 @@ impl Store {
 
     /// Makes everything durable, and removes files that are no longer needed.
     pub fn save(&mut self, disk: &mut dyn Disk) -> Result<(), Error> {
-        if !planted!(self.options.mutant, BufferNotSaved) {
+        if !planted!("buffer-not-saved") {
             self.indexes.values_mut().for_each(Index::seal);
         }
         self.write_parts(disk, 0)?;
         let mut indexes: Vec<SavedIndex> = self.indexes.values().map(SavedIndex::of).collect();
-        if planted!(self.options.mutant, DeletionsNotSaved) {
+        if planted!("deletions-not-saved") {
             indexes
                 .iter_mut()
                 .flat_map(|index| &mut index.parts)

@@ -12,9 +12,9 @@ mod terms;
 use super::{hits::HitsRequest, scope::Scope};
 use holdfast_fulltext::{
     Address, Clause, Error, Kind,
-    lucene::Query,
     options::{Options, instead, text_of},
 };
+use holdfast_lucene::Query;
 use serde_json::{Map, Value};
 use source::Source;
 

@@ -3,9 +3,9 @@
 use super::{Aggregation, Source, pipelines};
 use holdfast_fulltext::{
     Address, Encoding, Error, ErrorKind, Key,
-    lucene::{Case, Pattern},
     options::{Options, listed, text_of},
 };
+use holdfast_lucene::{Case, Pattern};
 use serde_json::{Value, json};
 use std::{cmp::Ordering, collections::BTreeSet, hash::Hasher, ops::RangeInclusive};
 

@@ -4,9 +4,9 @@ use super::Reader;
 use holdfast_fulltext::{
     Clause, Error, Field,
     geo::{Point, distance},
-    lucene::Query,
     options::Options,
 };
+use holdfast_lucene::Query;
 use serde_json::{Value, json};
 
 /// A length in metres that is less than that of one degree of latitude.

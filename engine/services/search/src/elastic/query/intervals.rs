@@ -2,10 +2,9 @@
 
 use super::{Reader, text::FuzzyOptions};
 use holdfast_fulltext::{
-    Clause, Error, Field, IntervalFilter, IntervalOrder, Intervals,
-    lucene::{Analysis, Case, Test},
-    options::Options,
+    Clause, Error, Field, IntervalFilter, IntervalOrder, Intervals, options::Options,
 };
+use holdfast_lucene::{Analysis, Case, Test};
 use serde_json::Value;
 
 const FILTERS: [(&str, IntervalFilter); 8] = [

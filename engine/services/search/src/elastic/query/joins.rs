@@ -1,11 +1,8 @@
 //! Queries that cross the levels of a document: `nested`, and `knn`.
 
 use super::Reader;
-use holdfast_fulltext::{
-    Address, Clause, Encoding, Error,
-    lucene::{Occur, Query},
-    options::Options,
-};
+use holdfast_fulltext::{Address, Clause, Encoding, Error, options::Options};
+use holdfast_lucene::{Occur, Query};
 use serde_json::Value;
 use std::cell::RefCell;
 

@@ -3,9 +3,9 @@
 use super::{Reader, text::Minimum};
 use holdfast_fulltext::{
     Encoding, Error, Field, ID, Kind,
-    lucene::{Occur, Query, Test},
     options::{Options, fits, text_of},
 };
+use holdfast_lucene::{Occur, Query, Test};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

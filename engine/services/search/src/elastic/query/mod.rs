@@ -10,9 +10,9 @@ mod text;
 use holdfast_fulltext::{
     Address, Clause, Context, Definition, Encoding, Error, Field, ID, Kind, Relation, Search, View,
     date::{DateFormat, Zone},
-    lucene::{Case, End, Leaf, Occur, Query, Test},
     options::{Options, instead, listed, text_of},
 };
+use holdfast_lucene::{Case, End, Leaf, Occur, Query, Test};
 use serde_json::{Value, json};
 use std::{
     cell::{Cell, RefCell},
@@ -458,7 +458,7 @@ impl Reader<'_> {
         } else {
             value
         };
-        let literal = || holdfast_fulltext::lucene::escape(&value);
+        let literal = || holdfast_lucene::escape(&value);
         if let Some(fuzzy_options) = fuzzy_options {
             return Ok(fuzzy_options.rewrite(field.test(Test::Fuzzy(fuzzy_options.of(value)))));
         }

@@ -6,9 +6,9 @@ use holdfast_fulltext::{
     Address, Clause, Encoding, Error, Field, Kind,
     date::{Rounding, Zone, duration},
     geo::{Point, distance},
-    lucene::Query,
     options::{Options, excerpt, text_of},
 };
+use holdfast_lucene::Query;
 use serde_json::Value;
 use std::hash::Hasher;
 

@@ -3,9 +3,9 @@
 use super::{Reader, read_context};
 use holdfast_fulltext::{
     Error, ErrorKind, FieldStrategy, Kind, Mismatch, QueryBuilder,
-    lucene::{Fuzziness, Fuzzy, Leaf, Occur, Operator, Query, Syntax, Test},
     options::{Options, excerpt},
 };
+use holdfast_lucene::{Fuzziness, Fuzzy, Leaf, Occur, Operator, Query, Syntax, Test};
 
 const AUTO: Fuzziness = Fuzziness::ByLength(3, 6);
 const CONSTANT_REWRITES: [(&str, ()); 3] = [
@@ -185,7 +185,7 @@ impl Minimum {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum MatchType {
     BestFields,
-    MostFields,
+    SumOfFields,
     CrossFields,
     Phrase,
     PhrasePrefix,
@@ -194,7 +194,7 @@ enum MatchType {
 
 const WAYS: [(&str, MatchType); 6] = [
     ("best_fields", MatchType::BestFields),
-    ("most_fields", MatchType::MostFields),
+    ("most_fields", MatchType::SumOfFields),
     ("cross_fields", MatchType::CrossFields),
     ("phrase", MatchType::Phrase),
     ("phrase_prefix", MatchType::PhrasePrefix),
@@ -348,7 +348,7 @@ impl Reader<'_> {
                 FieldStrategy::ByField
             },
             others: options.number("tie_breaker")?.unwrap_or(
-                matches!(match_type, MatchType::MostFields | MatchType::BoolPrefix).into(),
+                matches!(match_type, MatchType::SumOfFields | MatchType::BoolPrefix).into(),
             ) as f32,
             mismatch: if options.flag("lenient")? == Some(true) {
                 Mismatch::Forgiven
@@ -438,7 +438,7 @@ impl Reader<'_> {
                     .choice("type", &WAYS[..3])?
                     .unwrap_or(MatchType::BestFields),
             ),
-            _ => (Syntax::Simple, MatchType::MostFields),
+            _ => (Syntax::Simple, MatchType::SumOfFields),
         };
         let fields = [options.texts("fields")?, options.texts("default_field")?].concat();
         let resolver = self.resolver(options, fields, match_type, "default_operator")?;

@@ -10,8 +10,8 @@ use super::super::{
 };
 use crate::{
     Error, ErrorKind, Result, SqlType, Subtype, Type, Value,
-    eval::Syntax,
     expr::{Arithmetic, Comparison, Expr, Op},
+    pattern::Syntax,
     time::{DAY, Interval},
 };
 use sqlparser::ast::{self, BinaryOperator, CastKind, UnaryOperator};

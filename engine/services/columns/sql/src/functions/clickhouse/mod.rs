@@ -4,13 +4,17 @@ pub(crate) mod patterns;
 mod values;
 
 use super::{
-    ANY, ARRAY, Call, FLOAT, Function, INT, ParameterType, TEXT, bounded, dates::field, function,
+    dates::field,
+    definition::{
+        ANY, ARRAY, Call, FLOAT, Function, INT, INTERVAL, ParameterType, TEXT, function, invalid,
+    },
 };
 use crate::{
     Error, Result,
     Type::{Bool, Float64, Int16, Int64, Text, Timestamp},
     Value, json,
     time::{DAY, HOUR, Interval, civil, first_of},
+    value::bounded,
 };
 use std::{collections::BTreeSet, ops::Range};
 
@@ -23,7 +27,7 @@ pub(super) const ALL: &[Function] = &[
     ),
     function(
         ":start_of_interval",
-        &[ParameterType::Moment, super::INTERVAL, super::INTERVAL],
+        &[ParameterType::Moment, INTERVAL, INTERVAL],
         Timestamp,
         start_of_interval,
     )
@@ -168,7 +172,7 @@ pub(super) const ALL: &[Function] = &[
 fn valid_text(bytes: &[u8]) -> Result<Value> {
     match str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),
-        Err(_) => super::invalid("the result would split a UTF-8 character; use substringUTF8"),
+        Err(_) => invalid("the result would split a UTF-8 character; use substringUTF8"),
     }
 }
 
@@ -279,7 +283,7 @@ fn start_of_interval(call: &mut Call) -> Result<Value> {
             floor(time, DAY) + floor(time.rem_euclid(DAY), micros)
         }
         (0, micros @ 1..) => floor(time, micros),
-        _ => return super::invalid("toStartOfInterval requires a positive interval of one unit"),
+        _ => return invalid("toStartOfInterval requires a positive interval of one unit"),
     };
     Ok(start.into())
 }

@@ -1,7 +1,6 @@
 //! ClickHouse's regular expressions, which have RE2's syntax.
 
-use super::super::bounded;
-use crate::{Error, ErrorKind, ExternalFunction, Result, SqlType, Type, Value};
+use crate::{Error, ErrorKind, ExternalFunction, Result, SqlType, Type, Value, value::bounded};
 use regex::bytes::{Regex, RegexBuilder};
 
 /// The maximum size of a compiled expression.

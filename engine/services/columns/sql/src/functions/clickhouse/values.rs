@@ -1,11 +1,15 @@
 //! ClickHouse's conversions between numbers, text and JSON.
 
-use super::super::{Call, invalid};
-use crate::{Error, ErrorKind, Result, Type, Value, excerpt, json, time::DAY, types::power};
+use crate::{
+    Error, ErrorKind, Result, Type, Value, excerpt,
+    functions::definition::{Call, invalid},
+    json,
+    time::DAY,
+    types::power,
+};
 
 impl Type {
     /// Formats a value as ClickHouse does.
-    #[doc(hidden)]
     pub fn show_in_clickhouse(self, value: &Value) -> String {
         match (self, value) {
             (_, Value::Float(number)) if number.is_nan() => "nan".into(),

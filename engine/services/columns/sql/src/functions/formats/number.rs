@@ -1,7 +1,7 @@
 //! `to_char` of numbers.
 
-use super::{Call, Field, Item, items, ordinal_suffix, pattern};
-use crate::{Error, Result, Type, Value, eval::cast_value};
+use super::template::{Field, Item, items, ordinal_suffix, pattern};
+use crate::{Error, Result, Type, Value, convert::cast_value, functions::definition::Call};
 
 const PATTERNS: &[&str] = &[
     "9", "0", ".", ",", "D", "G", "FM", "MI", "PL", "PR", "SG", "S", "TH", "B", "C", "EEEE", "L",

@@ -1,9 +1,9 @@
 //! Parses the text of `to_date` and `to_timestamp`.
 
-use super::{Field, Item, ROMAN_MONTHS, invalid, items, time_field};
+use super::template::{Field, Item, ROMAN_MONTHS, items, time_field};
 use crate::{
     Error, Result, excerpt,
-    functions::dates::weekday,
+    functions::{dates::weekday, definition::invalid},
     input::take_while,
     time::{self, DAY, HOUR, JULIAN_EPOCH, MINUTE, MONTHS, SECOND, WEEKDAYS, Written},
 };
@@ -176,7 +176,7 @@ impl Reader<'_> {
                 (name != "MS" || length <= decimals).then_some(())?;
                 self.set(
                     "US",
-                    (crate::eval::round_division(micros.into(), unit) * unit) as i64,
+                    (crate::numeric::round_division(micros.into(), unit) * unit) as i64,
                 )
             }
             name => self.set(name, number),

@@ -1,9 +1,12 @@
 //! `to_char` of timestamps and intervals.
 
-use super::{Call, Field, Item, ROMAN_MONTHS, invalid, items, ordinal_suffix, time_field};
+use super::template::{Field, Item, ROMAN_MONTHS, items, ordinal_suffix, time_field};
 use crate::{
     Error, Result, SessionZone, Subtype, Type, Value,
-    functions::dates::{iso_week, weekday},
+    functions::{
+        dates::{iso_week, weekday},
+        definition::{Call, invalid},
+    },
     time::{DAY, HOUR, Interval, JULIAN_EPOCH, MINUTE, MONTHS, SECOND, WEEKDAYS, civil, first_of},
     zone::offset_text,
 };

@@ -8,21 +8,23 @@ mod sliding;
 mod walk;
 
 use super::{
-    Context, Input, Reservation, Slices, Step,
+    columns::resolve_columns,
+    context::Context,
+    memory::Reservation,
     order::Order,
-    resolve_columns, sort,
+    sort,
     spill::{Run, SpillFile},
+    step::{Input, Slices, Step},
+    subplan::Subplans,
 };
 use crate::{
     Array, Batch, Result, Type, bits,
     expr::{Id, Var},
     plan::{Edge, Plan, SortKey, Window, WindowFunction},
 };
-use pages::Pages;
+use pages::{PURPOSE, Pages};
 use std::collections::BTreeSet;
 use walk::Walk;
-
-const PURPOSE: &str = "a window function";
 
 /// Window functions that sort their rows in the same way.
 struct Windowed {
@@ -44,7 +46,13 @@ enum State {
 
 /// Builds the operator for a window function, and for those directly below it that can share its sort. `used` has the
 /// columns that are needed of the result, and by the function.
-pub(super) fn build(mut plan: Plan, result: Var, window: Window, mut used: BTreeSet<Id>) -> Input {
+pub(super) fn build(
+    mut plan: Plan,
+    result: Var,
+    window: Window,
+    mut used: BTreeSet<Id>,
+    subplans: Subplans,
+) -> Input {
     let keys = window.keys();
     let partition_keys = window.partition.len();
     let mut functions = vec![(result, window)];
@@ -66,7 +74,7 @@ pub(super) fn build(mut plan: Plan, result: Var, window: Window, mut used: BTree
         }
     };
 
-    let input = super::build(plan, &used).gathered();
+    let input = subplans.build(plan, &used).gathered();
     let mut columns = input.columns.clone();
     let functions: Vec<_> = functions
         .into_iter()

@@ -1,11 +1,13 @@
 //! Random access to the sorted rows of a window function, of which only a few pages need to be in memory.
 
-use super::PURPOSE;
 use crate::{
     Array, Batch, Result,
-    run::{Context, Reservation, spill::Run},
+    run::{context::Context, memory::Reservation, spill::Run},
 };
 use std::ops::Range;
+
+/// The purpose that an out-of-memory error names.
+pub(super) const PURPOSE: &str = "a window function";
 
 /// The column that is true where a partition starts, except in the first row.
 pub(super) const PARTITION_START: usize = 0;

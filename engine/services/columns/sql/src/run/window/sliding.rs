@@ -1,12 +1,12 @@
 //! Aggregates over a moving frame.
 
-use super::PURPOSE;
+use super::pages::PURPOSE;
 use crate::{
-    Budget, Result, SqlType, Subtype, Value,
+    Result, SqlType, Subtype, Value,
     plan::Fold,
     run::{
-        Reservation,
         fold::{CompensatedSum, variance},
+        memory::{Budget, Reservation},
     },
 };
 use std::ops::Range;

@@ -1,16 +1,19 @@
 //! Computes a window function for each sorted row in turn.
 
 use super::{
-    PURPOSE,
-    pages::{ARGUMENTS, PARTITION_START, PEERS_START, Pages},
+    pages::{ARGUMENTS, PARTITION_START, PEERS_START, PURPOSE, Pages},
     sliding::{Partial, Sliding},
 };
 use crate::{
     Array, Builder, ErrorKind, Result, Type, Value,
     eval::MAX_TEXT_BYTES,
-    plan::{Edge, Exclusion, Fold, Window, WindowFunction},
-    run::{BATCH_ROWS, Context, Reservation},
+    plan::{Edge, Fold, Window, WindowFunction},
+    run::{
+        context::{BATCH_ROWS, Context},
+        memory::Reservation,
+    },
     scale::untagged,
+    statement::Exclusion,
 };
 use std::ops::Range;
 

@@ -1,5 +1,0 @@
-//! Deprecated aliases for released names.
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ModelError`")]
-pub use crate::model::ModelError as Unfit;
