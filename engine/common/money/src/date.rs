@@ -66,7 +66,7 @@ impl FromStr for Date {
             let mut day = parts.next()?;
             // With slashes and the year last, the order of day and month is ambiguous.
             if text.contains('.') && year.len() < 4 {
-                (year, day) = (day, year);
+                std::mem::swap(&mut year, &mut day);
             }
             Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
         };

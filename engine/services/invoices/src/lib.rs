@@ -19,4 +19,4 @@ mod worker;
 pub use launch::MANIFEST;
 pub use query::{Backlog, backlog};
 pub use section::{InvoicesSection, PdfSection, Secret};
-pub use worker::{Books, NotBooked, Outside, Worker, stripe_signature};
+pub use worker::{Books, NotBooked, Outside, Worker, check_signature, mime, stripe_signature};

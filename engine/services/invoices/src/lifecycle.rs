@@ -25,7 +25,7 @@ impl Lifecycle for Monitor {
         Box::pin(async move {
             let read = backlog(&self.0.host, &self.0.tables);
             let backlog = check.read_disk(read).await.flatten().unwrap_or_default();
-            check.raise(backlog.trouble);
+            check.raise(backlog.warning);
 
             let Some(page) = check.metrics() else {
                 return;

@@ -156,7 +156,7 @@ pub struct Backlog {
     /// The number of tasks in each state except `done`.
     pub tasks: Vec<(&'static str, u64)>,
     /// The most urgent problem that needs operator action.
-    pub trouble: Option<String>,
+    pub warning: Option<String>,
 }
 
 /// Reads the backlog from this node's local state.
@@ -165,7 +165,7 @@ pub fn backlog<'a>(host: &Host, tables: &'a TablesHandle) -> BoxFuture<'a, Optio
     let read = move |tables: Reader<'_>| {
         let mut backlog = Backlog {
             tasks: Vec::new(),
-            trouble: top_warning(tables, now)?,
+            warning: top_warning(tables, now)?,
         };
         for state in ["queued", "running", "waiting", "held", "failed"] {
             let sql = "SELECT count(*) FROM (SELECT 1 FROM invoices_tasks WHERE state <> 'done' AND state = ?1 LIMIT 10000)";

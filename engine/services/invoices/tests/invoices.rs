@@ -1,10 +1,15 @@
 //! Invoices, used through the binary and checked by the tools of others. The Python scripts beside this file have most cases.
 
 use holdfast_fixtures::{Scripts, public};
+use holdfast_host::UnixTime;
 use holdfast_invoices::{
-    InvoicesSection,
+    InvoicesSection, check_signature,
+    mime::{Attachment, Message},
     render::{Format, convert, file_name},
+    stripe_signature,
 };
+use holdfast_invoices_state::stripe::events::to_stripe_units;
+use holdfast_paper::{FallbackFonts, Letter};
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -188,13 +193,14 @@ fn a_file_name_has_only_letters_digits_and_separators() {
 #[test]
 fn xml_is_not_taken_for_a_pdf() {
     let xml = include_str!("../en16931/tests/invoice-ubl.xml");
-    let expected = convert(xml.as_bytes(), Format::Text).expect("an e-invoice");
+    let expected =
+        convert(xml.as_bytes(), Format::Text, FallbackFonts::default()).expect("an e-invoice");
     for file in [
         xml.replacen("<cbc:", "<!--%PDF--><cbc:", 1),
         format!("\u{feff}{xml}"),
     ] {
         assert_eq!(
-            convert(file.as_bytes(), Format::Text).as_ref(),
+            convert(file.as_bytes(), Format::Text, FallbackFonts::default()).as_ref(),
             Ok(&expected)
         );
     }
@@ -207,5 +213,69 @@ fn web_page_works_in_a_browser() {
         &["HOLDFAST_PLAYWRIGHT"],
         &["chromium", "node"],
         None,
+    );
+}
+
+#[test]
+fn signature_check_rejects_wrong_secret_changed_body_and_old_timestamp() {
+    let is_signed_by_stripe =
+        |secret, header: &str, body: &[u8], now| check_signature(secret, header, body, now).is_ok();
+    let header = stripe_signature("whsec_a", 1_000, b"{}");
+    assert!(is_signed_by_stripe(
+        "whsec_a",
+        &format!("{header},v1=00"),
+        b"{}",
+        1_200
+    ));
+    assert!(!is_signed_by_stripe("whsec_b", &header, b"{}", 1_000));
+    assert!(!is_signed_by_stripe("whsec_a", &header, b"{ }", 1_000));
+    assert!(!is_signed_by_stripe("whsec_a", &header, b"{}", 1_301));
+    assert!(!is_signed_by_stripe("whsec_a", "t=1000", b"{}", 1_000));
+}
+
+#[test]
+fn amounts_are_converted_to_stripe_units() {
+    let convert = |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
+    assert_eq!(
+        [
+            convert("EUR", 1990),
+            convert("JPY", 500),
+            convert("ISK", 5),
+            convert("MGA", 150)
+        ],
+        [Some(1990), Some(500), Some(500), None]
+    );
+}
+
+#[test]
+fn text_cannot_inject_headers_or_the_smtp_terminator() {
+    let hostile = format!("{}\r\nBcc: x@example.org\r\n.\r\n", "ü".repeat(300));
+    let letter = Letter {
+        subject: hostile.clone(),
+        text: hostile.clone(),
+        html: hostile.clone(),
+    };
+    let message = Message {
+        id: "mail_1",
+        time: UnixTime::from_nanos(0),
+        sender_name: &hostile,
+        sender_address: "a@example.org",
+        to: &["b@example.org".to_owned()],
+        letter: &letter,
+        attachment: Attachment {
+            name: "a.pdf",
+            media_type: "application/pdf",
+            bytes: hostile.as_bytes(),
+        },
+    };
+    let written = message.write();
+    let is_harmless = |line: &str| {
+        line.is_ascii() && line.len() <= 90 && !line.starts_with('.') && !line.starts_with("Bcc")
+    };
+    assert!(written.split("\r\n").all(is_harmless), "{written}");
+    assert_eq!(
+        written,
+        message.write(),
+        "nothing comes from a clock or is random"
     );
 }

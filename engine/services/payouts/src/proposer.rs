@@ -233,8 +233,8 @@ impl<'a> Proposer<'a> {
                     id: record.id.clone(),
                 })
                 .await?;
-            (record.new, record.unmatched) =
-                (record.new + done.count, record.unmatched + done.left);
+            record.new += done.count;
+            record.unmatched += done.left;
         }
         Ok(())
     }

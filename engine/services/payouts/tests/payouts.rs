@@ -1,7 +1,9 @@
 //! Payouts, used through the binary and checked by the tools of others. The Python scripts beside this file have the cases.
 
 use holdfast_fixtures::{Scripts, public};
-use holdfast_payouts::PayoutsSection;
+use holdfast_money::Currency;
+use holdfast_payouts::{PayoutsSection, api::default_currency};
+use holdfast_payouts_state::types::Account;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -125,4 +127,18 @@ fn web_ui_works_in_a_browser() {
         &["chromium", "node"],
         None,
     );
+}
+
+#[test]
+fn an_empty_routing_number_does_not_imply_dollars() {
+    let currency = |iban: &str, routing: &str| {
+        default_currency(&Account {
+            iban: Some(iban.to_owned()),
+            routing: Some(routing.to_owned()),
+            ..Account::default()
+        })
+    };
+    assert_eq!(currency("DE89370400440532013000", ""), Some(Currency::EUR));
+    assert_eq!(currency("GB82WEST12345698765432", ""), None);
+    assert_eq!(currency("", "121042882"), Some(Currency::USD));
 }

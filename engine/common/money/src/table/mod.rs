@@ -119,12 +119,9 @@ pub struct Table {
 
 impl Table {
     /// Parses a file, choosing the delimiter and header row that match the most known columns.
-    pub fn read(bytes: &[u8], shape: &Shape) -> Result<Table, SheetError> {
-        Table::read_with(bytes, shape, &Options::default())
-    }
-
-    /// Like [`Table::read`], with options. Mapped columns are renamed to their field names in the header.
-    pub fn read_with(bytes: &[u8], shape: &Shape, options: &Options) -> Result<Table, SheetError> {
+    ///
+    /// Mapped columns are renamed to their field names in the header.
+    pub fn read(bytes: &[u8], shape: &Shape, options: &Options) -> Result<Table, SheetError> {
         let limit = (shape.max_lines + MAX_OTHER_ROWS) * MAX_LINE_BYTES;
         let text = holdfast_tabular::read(bytes.to_vec(), &options.with_limit(limit as u64))?;
         // Concatenated files contain additional byte order marks.
@@ -256,12 +253,14 @@ fn find_header(
             let names = fields(&texts(&split.cells), options);
             let score = (shape.score)(&names);
             if score > best_score {
-                (best, best_score) = (Some((split.separator, line.offset)), score);
+                best = Some((split.separator, line.offset));
+                best_score = score;
             }
             if names.len() > widest
                 && let Some(missing) = (shape.missing)(&names)
             {
-                (nearest, widest) = (Some((line.number, missing)), names.len());
+                nearest = Some((line.number, missing));
+                widest = names.len();
             }
         }
     }

@@ -17,7 +17,7 @@ pub mod participant;
 pub mod rules;
 pub mod text;
 
-use account::{Account, Balance, Totals, totals};
+use account::{Account, Balance, Totals};
 
 use command::{AccountRef, Command, Imported, Operation, Target};
 use line::{Row, State};

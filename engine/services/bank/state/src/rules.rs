@@ -68,8 +68,7 @@ pub enum RuleCommand {
     Delete(String),
 }
 
-/// The table service of the rules. It owns all tables of data version 30, because older versions reject a database with
-/// a newer migration of `bank`.
+/// The table service of the rules. It owns all tables of data version 30.
 pub struct Rules;
 
 impl TableService for Rules {

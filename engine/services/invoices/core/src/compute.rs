@@ -235,7 +235,8 @@ fn line(
 ) -> Result<Line, TooLarge> {
     // EN 16931 forbids negative prices (BR-27).
     if line.price < Number::ZERO {
-        (line.price, line.quantity) = (-line.price, -line.quantity);
+        line.price = -line.price;
+        line.quantity = -line.quantity;
     }
     let product = line.quantity.0.checked_mul(line.price.0).map(Number);
     let base = product
@@ -325,8 +326,9 @@ impl Rate<'_> {
         let gross = self.sum()?;
         let tax = share(gross, self.percent, with_tax)?;
         let lessen = |adjustment: &mut Adjustment| {
-            (adjustment.gross, adjustment.amount) =
-                (Some(adjustment.amount), net(adjustment.amount)?);
+            let gross = adjustment.amount;
+            adjustment.amount = net(gross)?;
+            adjustment.gross = Some(gross);
             adjustment.base = adjustment.base.map(net).transpose()?;
             Ok(())
         };

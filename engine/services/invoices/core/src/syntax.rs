@@ -79,13 +79,15 @@ pub(crate) fn parties(document: &Document) -> (Party, Party) {
     let mut categories = document.taxes.iter().map(|total| total.tax.category);
     // BR-O-02
     if categories.any(|category| category == Category::OutsideScope) {
-        (seller.vat_id, buyer.vat_id) = (None, None);
+        seller.vat_id = None;
+        buyer.vat_id = None;
     }
     // BR-CO-26
     if seller.id.is_none() && seller.vat_id.is_none() && seller.registration.is_none() {
         seller.id.clone_from(&seller.tax_number);
     }
-    (buyer.tax_number, buyer.legal) = (None, None);
+    buyer.tax_number = None;
+    buyer.legal = None;
     (seller, buyer)
 }
 

@@ -312,7 +312,8 @@ impl Checker {
         let locate = |(rule, failure): (RuleId, Failure)| {
             let node = document.node(failure.node);
             if node.offset() < counted {
-                (counted, line) = (0, 1);
+                counted = 0;
+                line = 1;
             }
             line += line_breaks(&source[counted..node.offset()]);
             counted = node.offset();

@@ -94,11 +94,14 @@ fn is_visible(row: &Row) -> bool {
 
 fn view(tables: Reader<'_>, row: Row) -> Result<BankLine, SqlError> {
     let is_own = row.service == NAME || row.state == State::PossibleDuplicate;
-    let state = match row.state {
-        _ if row.is_dismissed || !is_own => LineState::Dismissed,
-        State::Matched => LineState::Matched,
-        state if state.is_open() => LineState::Unmatched,
-        _ => LineState::Dismissed,
+    let state = if row.is_dismissed || !is_own {
+        LineState::Dismissed
+    } else if row.state == State::Matched {
+        LineState::Matched
+    } else if row.state.is_open() {
+        LineState::Unmatched
+    } else {
+        LineState::Dismissed
     };
     let currency = row.account(tables)?.currency;
     let line = row.line().clone();

@@ -182,18 +182,21 @@ fn sending(
         .flat_map(|list| list.split([',', ';']))
         .map(|address| check_mail("to", address));
     let to: Vec<String> = to.collect::<Result<_, _>>().map_err(Problem::bad_request)?;
-    match to.len() {
-        0 if by_hand => Ok(Order::MarkSent { invoice }),
-        _ if by_hand => Err(Problem::bad_request(
-            "`by_hand` sends no email, so it cannot be combined with `to`",
-        )),
-        ..=MAX_ADDRESSES => {
-            require(context, &[(true, Dependency::Mail)]).map(|()| Order::Send { invoice, to })
+    if by_hand {
+        if !to.is_empty() {
+            return Err(Problem::bad_request(
+                "`by_hand` sends no email, so it cannot be combined with `to`",
+            ));
         }
-        _ => Err(Problem::bad_request(format!(
-            "`to` must have at most {MAX_ADDRESSES} addresses"
-        ))),
+        return Ok(Order::MarkSent { invoice });
     }
+    if to.len() > MAX_ADDRESSES {
+        return Err(Problem::bad_request(format!(
+            "`to` must have at most {MAX_ADDRESSES} addresses"
+        )));
+    }
+    require(context, &[(true, Dependency::Mail)])?;
+    Ok(Order::Send { invoice, to })
 }
 
 /// Issues a credit note.

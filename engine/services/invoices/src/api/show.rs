@@ -134,11 +134,14 @@ pub(super) fn proof(proof: &Proof) -> String {
     let parts: String = parts
         .map(|(title, lines)| format!("\n{title}\n  {}\n", lines.join("\n  ")))
         .collect();
-    let verdict = match &proof.unread {
-        _ if proof.books_agree => "Reconciled with the ledger".to_owned(),
-        _ if !proof.faults.is_empty() => "Does not match the ledger".to_owned(),
-        Some(reason) => format!("Not compared with the ledger: {reason}"),
-        None => "Some ledger entries are still pending".to_owned(),
+    let verdict = if proof.books_agree {
+        "Reconciled with the ledger".to_owned()
+    } else if !proof.faults.is_empty() {
+        "Does not match the ledger".to_owned()
+    } else if let Some(reason) = &proof.unread {
+        format!("Not compared with the ledger: {reason}")
+    } else {
+        "Some ledger entries are still pending".to_owned()
     };
     format!(
         "{}{parts}\n{verdict}. Pending: {}.\n",

@@ -14,21 +14,30 @@ use mail_builder::{
 const LINE_BYTES: usize = 57;
 
 /// An email to encode.
-pub(super) struct Message<'a> {
+pub struct Message<'a> {
     /// The message id. It is the same for every attempt, so that mail clients can discard duplicates.
     pub id: &'a str,
+    /// The time of sending.
     pub time: UnixTime,
+    /// The sender's name.
     pub sender_name: &'a str,
+    /// The sender's address.
     pub sender_address: &'a str,
+    /// The recipients' addresses.
     pub to: &'a [String],
+    /// The subject and the body.
     pub letter: &'a Letter,
+    /// The invoice.
     pub attachment: Attachment<'a>,
 }
 
 /// A file in an email.
-pub(super) struct Attachment<'a> {
+pub struct Attachment<'a> {
+    /// The file name.
     pub name: &'a str,
+    /// The media type.
     pub media_type: &'a str,
+    /// The content.
     pub bytes: &'a [u8],
 }
 
@@ -83,46 +92,5 @@ impl Message<'_> {
         builder
             .write_to_string()
             .expect("every part and header is text")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn text_cannot_inject_headers_or_the_smtp_terminator() {
-        let hostile = format!("{}\r\nBcc: x@example.org\r\n.\r\n", "ü".repeat(300));
-        let letter = Letter {
-            subject: hostile.clone(),
-            text: hostile.clone(),
-            html: hostile.clone(),
-        };
-        let message = Message {
-            id: "mail_1",
-            time: UnixTime::from_nanos(0),
-            sender_name: &hostile,
-            sender_address: "a@example.org",
-            to: &["b@example.org".to_owned()],
-            letter: &letter,
-            attachment: Attachment {
-                name: "a.pdf",
-                media_type: "application/pdf",
-                bytes: hostile.as_bytes(),
-            },
-        };
-        let written = message.write();
-        let is_harmless = |line: &str| {
-            line.is_ascii()
-                && line.len() <= 90
-                && !line.starts_with('.')
-                && !line.starts_with("Bcc")
-        };
-        assert!(written.split("\r\n").all(is_harmless), "{written}");
-        assert_eq!(
-            written,
-            message.write(),
-            "nothing comes from a clock or is random"
-        );
     }
 }

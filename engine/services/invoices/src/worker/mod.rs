@@ -2,7 +2,7 @@
 
 mod booking;
 mod fees;
-mod mime;
+pub mod mime;
 mod provider;
 mod read_back;
 mod review;
@@ -11,7 +11,7 @@ mod smtp;
 mod stripe;
 mod webhook;
 
-pub(crate) use stripe::check_signature;
+pub use stripe::check_signature;
 pub use stripe::signature as stripe_signature;
 
 use crate::{

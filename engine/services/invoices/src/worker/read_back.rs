@@ -304,8 +304,10 @@ impl ReadBack {
 
     /// Applies the event that has reported the status of a payment intent, in case Stripe no longer lists it.
     async fn apply_intent(&self, id: String, intent: &Value) -> Result<(), PageError> {
+        if intent["metadata"][events::INVOICE].is_null() {
+            return Ok(());
+        }
         let kind = match intent["status"].as_str() {
-            _ if intent["metadata"][events::INVOICE].is_null() => return Ok(()),
             Some("succeeded") => "payment_intent.succeeded",
             Some("processing") => "payment_intent.processing",
             Some("requires_capture") => "payment_intent.amount_capturable_updated",

@@ -48,7 +48,8 @@ impl Task for Review {
             let mut after = last;
             let mut step = RUN;
             while after > 0 && !self.has_run(after).await? {
-                (after, step) = (after - step, 2 * step);
+                after -= step;
+                step *= 2;
             }
 
             if after < last {

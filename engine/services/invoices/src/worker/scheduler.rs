@@ -63,15 +63,16 @@ impl Scheduler {
             .tables
             .read(Consistency::Stale, move |tables| query::due(tables, now))
             .await?;
-        let order = match due {
+        let order = if self.last_run.is_none_or(|last| now < last) && due.has_waiting {
             // Wake waiting tasks after a leader change or a backward clock jump: they were delayed under a different
             // configuration or clock.
-            _ if self.last_run.is_none_or(|last| now < last) && due.has_waiting => {
-                Some(Order::Wake)
-            }
-            _ if due.is_due => Some(Order::Tick),
-            _ if due.has_on_hold && self.has_ledger => Some(Order::Release),
-            _ => None,
+            Some(Order::Wake)
+        } else if due.is_due {
+            Some(Order::Tick)
+        } else if due.has_on_hold && self.has_ledger {
+            Some(Order::Release)
+        } else {
+            None
         };
         let mut done = 0;
         if let Some(order) = order {

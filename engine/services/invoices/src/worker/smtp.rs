@@ -70,12 +70,14 @@ impl Session {
                     "it says {code} {}",
                     lines.join(" ").chars().take(300).collect::<String>()
                 );
-                return match code {
-                    _ if code.starts_with(class) => Ok(lines),
-                    // 530 means that authentication or TLS is required.
-                    _ if code.starts_with('5') && code != "530" => Err(Failure::Rejected(message)),
-                    _ => Err(Failure::Other(message)),
-                };
+                if code.starts_with(class) {
+                    return Ok(lines);
+                }
+                // 530 means that authentication or TLS is required.
+                if code.starts_with('5') && code != "530" {
+                    return Err(Failure::Rejected(message));
+                }
+                return Err(Failure::Other(message));
             }
         }
     }

@@ -424,7 +424,7 @@ pub fn signature(secret: &str, seconds: u64, body: &[u8]) -> String {
 }
 
 /// Verifies a `Stripe-Signature` header. `now` is in seconds. The error names the likely cause.
-pub(crate) fn check_signature(
+pub fn check_signature(
     secret: &str,
     header: &str,
     body: &[u8],
@@ -447,43 +447,5 @@ pub(crate) fn check_signature(
             Err("the signature timestamp is not within five minutes of this node's clock")
         }
         true => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn signature_check_rejects_wrong_secret_changed_body_and_old_timestamp() {
-        let is_signed_by_stripe = |secret, header: &str, body: &[u8], now| {
-            check_signature(secret, header, body, now).is_ok()
-        };
-        let header = signature("whsec_a", 1_000, b"{}");
-        assert!(is_signed_by_stripe(
-            "whsec_a",
-            &format!("{header},v1=00"),
-            b"{}",
-            1_200
-        ));
-        assert!(!is_signed_by_stripe("whsec_b", &header, b"{}", 1_000));
-        assert!(!is_signed_by_stripe("whsec_a", &header, b"{ }", 1_000));
-        assert!(!is_signed_by_stripe("whsec_a", &header, b"{}", 1_301));
-        assert!(!is_signed_by_stripe("whsec_a", "t=1000", b"{}", 1_000));
-    }
-
-    #[test]
-    fn amounts_are_converted_to_stripe_units() {
-        let convert =
-            |code: &str, amount| to_stripe_units(amount, code.parse().expect("a currency"));
-        assert_eq!(
-            [
-                convert("EUR", 1990),
-                convert("JPY", 500),
-                convert("ISK", 5),
-                convert("MGA", 150)
-            ],
-            [Some(1990), Some(500), Some(500), None]
-        );
     }
 }

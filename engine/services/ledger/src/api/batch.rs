@@ -15,9 +15,8 @@ use holdfast_host::BoxFuture;
 use holdfast_ledger::{Account, AccountStatus, CreateResult, MAX_RESULTS, Transfer};
 use holdfast_ledger_books::Change;
 use holdfast_ledger_state::{
-    Batches, Class, Command, Description, Journal, JournalError, Outcome, closed_until, described,
+    Batches, Class, Command, Description, JournalError, Outcome, closed_until, described,
 };
-use holdfast_tables::TableService;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The size of the journal commands above which a batch is split, in bytes.
@@ -293,27 +292,12 @@ pub fn describe_dated_transfers<'a>(
     })
 }
 
-/// Replicates journal commands: in batches, or one by one until the cluster has recorded that all members support
-/// batches.
+/// Replicates journal commands in batches.
 async fn propose_all(
     context: &RequestContext<'_>,
     commands: Vec<Command>,
 ) -> Result<Vec<Outcome>, Problem> {
     let mut outcomes = Vec::with_capacity(commands.len());
-    if commands.is_empty() {
-        return Ok(outcomes);
-    }
-
-    // Querying the members instead would delay every batch while one of them is unreachable.
-    let version = context.backend.tables.required_version().await;
-    let version = version.map_err(|error| context.backend.not_applied(error))?;
-    if version < Batches::SINCE {
-        for command in &commands {
-            outcomes.push(context.propose_part::<Journal>(command).await?.outcome);
-        }
-        return Ok(outcomes);
-    }
-
     for batch in chunks(commands, MAX_BATCH_BYTES, size) {
         let applied = context.propose_part::<Batches>(&batch).await?.outcome;
         outcomes.extend(applied.map_err(|rejection| description_problem("batch", &rejection))?);

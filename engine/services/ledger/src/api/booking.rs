@@ -1,6 +1,6 @@
 //! Stores multi-posting transactions as linked transfers, whose ids are derived from the transaction id.
 
-use super::{create, ledger, read, sign::balance, status::rejected_transfer, tables};
+use super::{create, read, sign::balance, status::rejected_transfer, tables};
 use holdfast_api::{Consistency, Problem, ProblemKind as P, RequestContext};
 use holdfast_host::Execution;
 use holdfast_ledger::{CreateResult, Event, Found, History, Ledger, Transfer, TransferStatus};

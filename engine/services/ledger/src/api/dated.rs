@@ -101,7 +101,8 @@ impl DatedTotals {
             let Some(last) = page.last() else {
                 return Ok(());
             };
-            (position, consistency) = ((last.described_at, last.id), Consistency::Stale);
+            position = (last.described_at, last.id);
+            consistency = Consistency::Stale;
 
             let new = page.into_iter().filter_map(|dated| self.describe(dated));
             let new = Vec::from_iter(new);

@@ -8,7 +8,7 @@ use super::{
         self, MAX_PARTS, Side, Words, date, moves, number_of, parts, shown, sum, transaction_of,
         transfer_problem,
     },
-    day, first_code, ledger,
+    day, first_code,
     money::{self, Amount},
     read, read_as, tables,
     transfers::event_of,

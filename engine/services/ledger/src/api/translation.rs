@@ -172,7 +172,8 @@ impl Foreign<'_> {
             for (line, change) in changes {
                 self.add(line, self.convert(line, change, first)?)?;
             }
-            (first, before) = (last.saturating_add(1), after);
+            first = last.saturating_add(1);
+            before = after;
         }
         Ok(())
     }

@@ -6,8 +6,7 @@ use holdfast_tables::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The owner of the index that the list needs. It is a service of its own, because older versions reject a database with
-/// a newer migration of `journal`.
+/// The owner of the index that the list needs. Its name is stored in the database.
 pub struct Dates;
 
 /// The commands of [`Dates`], which has none.

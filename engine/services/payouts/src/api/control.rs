@@ -126,7 +126,8 @@ async fn send(
     for terms in rails.values() {
         loop {
             let done = worker::cut(&proposer, books, terms, i64::MAX).await?;
-            (reply.sent, reply.put_off) = (reply.sent + done.count, reply.put_off + done.left);
+            reply.sent += done.count;
+            reply.put_off += done.left;
             if (done.count, done.left, done.row_id) == (0, 0, 0) {
                 break;
             }

@@ -347,7 +347,8 @@ impl Checked {
                         .departures
                         .entry((plan.rail, plan.slot.departs))
                         .or_insert((plan.slot.arrives, 0, 0, spec.currency));
-                    (*count, *total) = (*count + 1, total.saturating_add(spec.amount));
+                    *count += 1;
+                    *total = total.saturating_add(spec.amount);
                     self.new.push(spec);
                 }
             }
@@ -408,9 +409,11 @@ pub(super) async fn import(
             ),
         ));
     }
-    (reply.new, reply.known, reply.awaiting_approval) =
-        (all.new.len() as u32, all.known, all.awaiting_approval);
-    (reply.known_by_id, reply.known_unpaid) = (all.known_by_id, all.unpaid);
+    reply.new = all.new.len() as u32;
+    reply.known = all.known;
+    reply.awaiting_approval = all.awaiting_approval;
+    reply.known_by_id = all.known_by_id;
+    reply.known_unpaid = all.unpaid;
     for ((rail, departs), (arrives, payouts, total, currency)) in all.departures {
         reply.departures.push(Departing {
             rail,

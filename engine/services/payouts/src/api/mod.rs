@@ -26,7 +26,7 @@ pub use payouts::{
 pub use records::{
     Accounts, DeleteAccount, DeleteRail, DeleteRecipient, DeleteRule, DeleteWebhook, ForgetNotice,
     GetRail, GetRecipient, Named, Notices, Rails, Recipients, Rules, SetAccount, SetRail,
-    SetRecipient, SetRule, SetWebhook, Webhooks,
+    SetRecipient, SetRule, SetWebhook, Webhooks, default_currency,
 };
 pub use transfer::{FILES_PATH, IMPORT_PATH, RESPONSE_PATH};
 

@@ -376,11 +376,9 @@ async fn change_list(
         if done.row_id == 0 {
             return Ok(reply.into());
         }
-        (reply.done, reply.rejected, after) = (
-            reply.done + done.count,
-            reply.rejected + done.left,
-            done.row_id,
-        );
+        reply.done += done.count;
+        reply.rejected += done.left;
+        after = done.row_id;
     }
 }
 

@@ -92,7 +92,7 @@ async fn set<R: Record>(
 }
 
 /// Returns the currency that an account's bank details imply. An empty field counts as absent.
-fn default_currency(account: &Account) -> Option<Currency> {
+pub fn default_currency(account: &Account) -> Option<Currency> {
     let payee = account.payee().without_blanks();
     if payee.routing.is_some() {
         return Some(Currency::USD);
@@ -356,23 +356,4 @@ operations! {
     ForgetNotice: Named => (), at "/v1/payouts/notices/{id}", by delete::<Notice>,
         deleting::<Self>("payoutsForgetNotice", TREASURY, "Delete the notice that an account is blocked or corrected").verb("forget-notice", &[]),
         show: deleted;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_empty_routing_number_does_not_imply_dollars() {
-        let currency = |iban: &str, routing: &str| {
-            default_currency(&Account {
-                iban: Some(iban.to_owned()),
-                routing: Some(routing.to_owned()),
-                ..Account::default()
-            })
-        };
-        assert_eq!(currency("DE89370400440532013000", ""), Some(Currency::EUR));
-        assert_eq!(currency("GB82WEST12345698765432", ""), None);
-        assert_eq!(currency("", "121042882"), Some(Currency::USD));
-    }
 }

@@ -118,11 +118,12 @@ impl Handover<'_> {
                     let is_turn = is_own
                         && (self.context.is_leader() || host.now().since(since) >= HEAD_START);
                     seen.insert(file.row_id, if is_turn { host.now() } else { since });
-                    has_worked |= match state {
-                        _ if !is_turn => false,
-                        FileState::Staged => self.finish(file.row_id).await?,
-                        _ => self.stage(&file).await? && self.finish(file.row_id).await?,
-                    };
+                    if is_turn {
+                        has_worked |= match state {
+                            FileState::Staged => self.finish(file.row_id).await?,
+                            _ => self.stage(&file).await? && self.finish(file.row_id).await?,
+                        };
+                    }
                 }
             }
         }

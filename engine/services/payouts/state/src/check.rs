@@ -188,7 +188,7 @@ fn tokens(reference: &str) -> Vec<String> {
 }
 
 /// Returns a reference that has a number without its labels and leading zeros, such as `8390` for `Inv. no. 08390`.
-fn bill_number(reference: &str) -> Option<String> {
+pub fn bill_number(reference: &str) -> Option<String> {
     let is_label = |token: &&str| BILL_WORDS.contains(token) || FILLER_WORDS.contains(token);
     let tokens = tokens(reference);
     let rest: String = tokens
@@ -203,7 +203,7 @@ fn bill_number(reference: &str) -> Option<String> {
 }
 
 /// Returns true for a reference such as `Invoice 7`.
-fn names_bill(reference: &str) -> bool {
+pub fn names_bill(reference: &str) -> bool {
     let has_label = tokens(reference)
         .iter()
         .any(|token| BILL_WORDS.contains(&token.as_str()));
@@ -271,40 +271,4 @@ fn is_same_bill([first, second]: [&Ordered; 2], days_apart: i64, control: &Contr
         first.list != second.list && (first.has_derived_id() || second.has_derived_id()),
     ];
     signs.into_iter().filter(|sign| *sign).count() >= 2
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn labels_and_leading_zeros_do_not_distinguish_bills() {
-        for reference in [
-            "Invoice 8390",
-            "Inv 8390",
-            "INV-008390",
-            "inv8390",
-            "Rechnung Nr. 8390",
-            "Payment for bill #8390",
-            "8390",
-        ] {
-            assert_eq!(
-                bill_number(reference).as_deref(),
-                Some("8390"),
-                "{reference}"
-            );
-        }
-        assert_ne!(
-            bill_number("Rent March 2027"),
-            bill_number("Rent April 2027")
-        );
-        assert_ne!(bill_number("Invoice 8390-A"), bill_number("Invoice 8390-B"));
-        assert_eq!(bill_number("Invoice"), None);
-    }
-
-    #[test]
-    fn bill_reference_requires_an_invoice_label_and_a_number() {
-        assert!(names_bill("Invoice 117") && names_bill("RE-7"));
-        assert!(!names_bill("Flat 117") && !names_bill("Rent 7") && !names_bill("Phone bill"));
-    }
 }

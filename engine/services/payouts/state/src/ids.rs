@@ -20,7 +20,7 @@ pub fn hashed(parts: &[&str]) -> String {
 }
 
 /// Returns a payout's code: its id in upper case, or a hash of it if banks would not accept it.
-pub(crate) fn code(id: &str) -> String {
+pub fn code(id: &str) -> String {
     let id = id.to_ascii_uppercase();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     if id.len() <= MAX_CODE && id.bytes().all(is_plain) {
@@ -39,12 +39,12 @@ pub(crate) fn is_repetition(known: &str, id: &str) -> bool {
 }
 
 /// Returns the end-to-end id of an attempt.
-pub(crate) fn end_to_end(code: &str, attempt: i64) -> String {
+pub fn end_to_end(code: &str, attempt: i64) -> String {
     format!("{code}-A{}", attempt % SPAN)
 }
 
 /// Splits an end-to-end id into the code and the attempt's number.
-pub(crate) fn split_end_to_end(text: &str) -> Option<(String, i64)> {
+pub fn split_end_to_end(text: &str) -> Option<(String, i64)> {
     let text = text.trim().to_ascii_uppercase();
     let (code, number) = text.rsplit_once("-A")?;
     let number = number.parse().ok().filter(|n| (1..SPAN).contains(n))?;
@@ -52,12 +52,12 @@ pub(crate) fn split_end_to_end(text: &str) -> Option<(String, i64)> {
 }
 
 /// Returns the 15 characters that identify an attempt in an ACH file: its id, and a checksum of the payout's code.
-pub(crate) fn ach_id(code: &str, attempt: i64) -> String {
+pub fn ach_id(code: &str, attempt: i64) -> String {
     format!("{attempt:09X}{:06X}", xxh3_64(code.as_bytes()) >> 40)
 }
 
 /// Extracts the attempt id from an ACH id, without verifying the checksum.
-pub(crate) fn attempt_of_ach_id(text: &str) -> Option<i64> {
+pub fn attempt_of_ach_id(text: &str) -> Option<i64> {
     i64::from_str_radix(text.get(..9).filter(|_| text.len() == 15)?, 16).ok()
 }
 
@@ -70,25 +70,4 @@ pub(crate) fn ach_name(ach_id: &str, amount: i64) -> Option<String> {
 /// Returns the id of a transfer in the ledger.
 pub fn transfer(subject: &str, step: &str) -> u128 {
     xxh3_128(format!("payouts:{subject}:{step}").as_bytes()).clamp(1, u128::MAX - 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn end_to_end_ids_meet_bank_constraints_and_round_trip() {
-        for id in ["PO-0011-1", "x-a1", "INV_2027/001", &"y".repeat(64)] {
-            let code = code(id);
-            let attempt = 7 * SPAN + 15;
-            let text = end_to_end(&code, attempt);
-            assert!(text.len() <= 35 && !text.contains(['_', '/']), "{text}");
-            assert_eq!(
-                split_end_to_end(&text.to_lowercase()),
-                Some((code.clone(), 15))
-            );
-            assert_eq!(attempt_of_ach_id(&ach_id(&code, attempt)), Some(attempt));
-        }
-        assert_eq!(end_to_end(&code("po-0011-1"), SPAN + 1), "PO-0011-1-A1");
-    }
 }

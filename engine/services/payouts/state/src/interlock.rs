@@ -40,7 +40,7 @@ pub struct ControlState {
     pub booked: i64,
     /// The number of ACH trace numbers assigned.
     pub traces: i64,
-    /// Whether commands run the [check](crate::check). Set once every member supports it.
+    /// Whether commands run the [check](crate::check). Set by `EnableChecks`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_checks: bool,
     /// Whether the rules of data version 30 apply. Set by the [upgrade](crate::upgrade).

@@ -206,41 +206,31 @@ impl Terms {
                     .map_err(|cause| ValidationError::field(name, cause))
             })
         };
-        let lack = match scheme {
-            _ if scheme.is_ach()
-                && (currency.code() != "USD"
-                    || account.routing.is_none()
-                    || account.company_id.is_none()) =>
-            {
-                Some("ACH needs an account in USD with a `routing` and a `company_id`")
-            }
-            _ if scheme.is_sepa() && (currency != Currency::EUR || account.iban.is_none()) => {
-                Some("SEPA needs an account in EUR with an `iban`")
-            }
-            _ if scheme.is_ach() != (format == Format::Nacha) || format == Format::Camt056 => {
-                Some("`format` must be nacha for ACH, and pain.001 or pacs.008 otherwise")
-            }
-            _ if options.balanced == Some(true) && !scheme.is_ach() => {
-                Some("`balanced` applies only to ACH")
-            }
-            _ if options.pain_version.is_some_and(|version| version != 9)
-                && (format != Format::Pain001 || options.pain_version != Some(3)) =>
-            {
-                Some("`pain_version` must be 9, or 3 for the `format` pain.001")
-            }
-            _ if format == Format::Pacs008
-                && account.bic.is_none()
-                && account.routing.is_none() =>
-            {
-                Some("pacs.008 needs an account with a `bic` or a `routing`")
-            }
-            _ if !rail
-                .file_size
-                .is_some_and(|size| (1..=MAX_FILE_SIZE).contains(&size)) =>
-            {
-                Some("`file_size` must be between 1 and 10,000")
-            }
-            _ => None,
+        let lack = if scheme.is_ach()
+            && (currency.code() != "USD"
+                || account.routing.is_none()
+                || account.company_id.is_none())
+        {
+            Some("ACH needs an account in USD with a `routing` and a `company_id`")
+        } else if scheme.is_sepa() && (currency != Currency::EUR || account.iban.is_none()) {
+            Some("SEPA needs an account in EUR with an `iban`")
+        } else if scheme.is_ach() != (format == Format::Nacha) || format == Format::Camt056 {
+            Some("`format` must be nacha for ACH, and pain.001 or pacs.008 otherwise")
+        } else if options.balanced == Some(true) && !scheme.is_ach() {
+            Some("`balanced` applies only to ACH")
+        } else if options.pain_version.is_some_and(|version| version != 9)
+            && (format != Format::Pain001 || options.pain_version != Some(3))
+        {
+            Some("`pain_version` must be 9, or 3 for the `format` pain.001")
+        } else if format == Format::Pacs008 && account.bic.is_none() && account.routing.is_none() {
+            Some("pacs.008 needs an account with a `bic` or a `routing`")
+        } else if !rail
+            .file_size
+            .is_some_and(|size| (1..=MAX_FILE_SIZE).contains(&size))
+        {
+            Some("`file_size` must be between 1 and 10,000")
+        } else {
+            None
         };
         if let Some(lack) = lack {
             return Err(ValidationError::Inconsistent(lack));
@@ -289,40 +279,44 @@ impl Terms {
             (Some(theirs), Some(ours)) => theirs[..2] == ours[..2],
             _ => payee.routing.is_some() == self.account.routing.is_some(),
         };
-        Some(match scheme {
-            _ if !self.is_enabled() => RailRejection::Disabled,
-            _ if currency != self.currency => RailRejection::Currency(self.currency),
-            _ if amount > limit => RailRejection::Limit { limit, currency },
-            _ if scheme.is_ach() && payee.routing.is_none() => {
-                RailRejection::Needs("a `routing` and an `account_number`")
-            }
-            _ if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) => {
-                RailRejection::Needs("an IBAN from a SEPA country")
-            }
-            _ if scheme.is_sepa()
-                && iban.is_some_and(banking::needs_address)
-                && !(payee.has_address() && self.account.payee().has_address()) =>
-            {
-                RailRejection::Needs(
-                    "the `town` and `country` of both the recipient and the paying account for payouts outside the EEA",
-                )
-            }
-            Scheme::Wire | Scheme::Instant if payee.bic.is_none() && payee.routing.is_none() => {
-                RailRejection::Needs("a `bic` or a `routing`")
-            }
-            Scheme::Wire if !payee.has_address() => {
-                RailRejection::Needs("the recipient's `town` and `country`")
-            }
-            Scheme::Instant if !is_at_home() => RailRejection::DomesticOnly,
-            _ => return None,
-        })
+        let rejection = if !self.is_enabled() {
+            RailRejection::Disabled
+        } else if currency != self.currency {
+            RailRejection::Currency(self.currency)
+        } else if amount > limit {
+            RailRejection::Limit { limit, currency }
+        } else if scheme.is_ach() && payee.routing.is_none() {
+            RailRejection::Needs("a `routing` and an `account_number`")
+        } else if scheme.is_sepa() && !iban.is_some_and(banking::is_in_sepa) {
+            RailRejection::Needs("an IBAN from a SEPA country")
+        } else if scheme.is_sepa()
+            && iban.is_some_and(banking::needs_address)
+            && !(payee.has_address() && self.account.payee().has_address())
+        {
+            RailRejection::Needs(
+                "the `town` and `country` of both the recipient and the paying account for payouts outside the EEA",
+            )
+        } else if matches!(scheme, Scheme::Wire | Scheme::Instant)
+            && payee.bic.is_none()
+            && payee.routing.is_none()
+        {
+            RailRejection::Needs("a `bic` or a `routing`")
+        } else if scheme == Scheme::Wire && !payee.has_address() {
+            RailRejection::Needs("the recipient's `town` and `country`")
+        } else if scheme == Scheme::Instant && !is_at_home() {
+            RailRejection::DomesticOnly
+        } else {
+            return None;
+        };
+        Some(rejection)
     }
 
     /// Returns the schedule of a file created now.
     pub fn leaving(&self, now: i64) -> Leaving {
         let mut hours = self.rail.hours();
         if planted!("holidays-ignored") {
-            (hours.calendar, hours.holidays) = (Calendar::Weekdays, Vec::new());
+            hours.calendar = Calendar::Weekdays;
+            hours.holidays = Vec::new();
         }
         let departure = hours.leaving(now.cast_unsigned());
         let end_of = |day: Date| hours.start_of(day.plus(1)).cast_signed();

@@ -136,7 +136,9 @@ impl ApplyContext<'_, '_> {
         sum.batch = Some(id);
         sum.state = State::Discarded;
         sum.service.clear();
-        (sum.matched, sum.review, sum.rule) = (None, None, None);
+        sum.matched = None;
+        sum.review = None;
+        sum.rule = None;
 
         if !sum.is_provisional() {
             for part in batch.lines.iter().filter(|part| !loaded.contains(part)) {

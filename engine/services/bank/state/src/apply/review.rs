@@ -45,10 +45,12 @@ fn check_unmatched(row: &Row) -> Applied {
         &matched.items
     };
     let names = Vec::from_iter(targets.iter().take(5).map(|(name, _)| name.as_str()));
-    let names = match &row.counterpart {
-        Some(id) if names.is_empty() => format!(" to line {id}"),
-        _ if names.is_empty() => String::new(),
-        _ => format!(" to {}", names.join(", ")),
+    let names = if !names.is_empty() {
+        format!(" to {}", names.join(", "))
+    } else if let Some(id) = &row.counterpart {
+        format!(" to line {id}")
+    } else {
+        String::new()
     };
     Err(conflict(format!(
         "the line is already matched{names}. `engine bank unmatch` undoes that"

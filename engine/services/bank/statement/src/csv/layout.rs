@@ -74,7 +74,7 @@ pub(super) fn read(bytes: &[u8], options: &Options) -> Result<Table, SheetError>
         .collect();
     match numbers.filter(|numbers| !numbers.is_empty()) {
         Some(numbers) => read_numbered(bytes, &marked, &numbers),
-        None => Table::read_with(bytes, &SHAPE, &marked),
+        None => Table::read(bytes, &SHAPE, &marked),
     }
 }
 
@@ -139,7 +139,7 @@ fn read_numbered(bytes: &[u8], options: &Options, numbers: &[usize]) -> Result<T
     options.encoding = Some(UTF_8);
     options.delimiter = Some(separator);
     options.sheet = None;
-    let table = Table::read_with(text.as_bytes(), &shape, &options);
+    let table = Table::read(text.as_bytes(), &shape, &options);
     let mut table = table.map_err(|error| SheetError {
         row: error.row.map(|row| row - 1),
         ..error

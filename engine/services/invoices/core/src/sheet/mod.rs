@@ -102,7 +102,7 @@ pub fn read(bytes: &[u8]) -> Result<Sheet, SheetError> {
 /// # Errors
 /// The same as [`read`], or the file contradicts an option.
 pub fn read_with(bytes: &[u8], options: &Options) -> Result<Sheet, SheetError> {
-    let table = Table::read_with(bytes, &SHAPE, options)?;
+    let table = Table::read(bytes, &SHAPE, options)?;
     let columns = Columns::of(&table)?;
     let mut reader = Reader {
         table: &table,

@@ -184,7 +184,8 @@ impl Reader<'_> {
         for total in stated {
             let above = rows.partition_point(|row| row.row < total.record.number);
             if above > end {
-                (start, end) = (end, above);
+                start = end;
+                end = above;
             }
             let Some((column, amount)) = total.amount else {
                 continue;

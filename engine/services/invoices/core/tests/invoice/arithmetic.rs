@@ -293,7 +293,8 @@ proptest! {
 
     #[test]
     fn totals_add_up(basis in any_basis()) {
-        let (currency, step) = (basis.currency, i64::from(basis.round_to.max(1)));
+        let currency = basis.currency;
+        let step = i64::from(basis.round_to.max(1));
         let Computed { lines, adjustments, taxes, totals } = compute(basis).expect("small amounts");
         for line in &lines {
             let base = currency.round(Number(line.quantity.0 * line.price.0)).expect("a small amount");

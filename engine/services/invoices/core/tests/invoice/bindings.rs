@@ -56,11 +56,13 @@ fn each_term_of_a_supplement_is_at_its_path() {
     basis.currency = currency("CHF");
     let mut document = document(basis);
     document.totals.tax = 1_900;
-    let mut supplement = Supplement::default();
-    supplement.exchange = Some((Currency::EUR, number("1.05")));
-    supplement.seller_peppol_id = Some("9930:DE123456789".to_owned());
-    supplement.buyer_peppol_id = Some("9957:FR32123456789".to_owned());
-    supplement.collection = Collection::Automatic;
+    let mut supplement = Supplement {
+        exchange: Some((Currency::EUR, number("1.05"))),
+        seller_peppol_id: Some("9930:DE123456789".to_owned()),
+        buyer_peppol_id: Some("9957:FR32123456789".to_owned()),
+        collection: Collection::Automatic,
+        ..Supplement::default()
+    };
     assert_terms("supplement", &document, &supplement, Some("19.95"));
 }
 

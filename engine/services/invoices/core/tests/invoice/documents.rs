@@ -259,7 +259,8 @@ fn make_bare(document: &mut Document) {
         document.delivery_address,
         document.period,
     ) = (None, None, None);
-    (document.notes, document.payment) = (Vec::new(), Payment::default());
+    document.notes = Vec::new();
+    document.payment = Payment::default();
 }
 
 /// Returns a document that the writers must change to make it valid.
@@ -278,7 +279,8 @@ pub fn untidy() -> Document {
         document.seller.vat_id,
         document.seller.registration,
     ) = (None, None, None);
-    (document.buyer.tax_number, document.buyer.legal) = (some("1/2/3"), some("SARL"));
+    document.buyer.tax_number = some("1/2/3");
+    document.buyer.legal = some("SARL");
     document
 }
 

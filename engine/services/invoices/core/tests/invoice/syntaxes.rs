@@ -23,7 +23,8 @@ fn representable(mut document: Document) -> Document {
         adjustment.gross = None;
     }
     if document.taxes[0].tax.category == Category::OutsideScope {
-        (document.seller.vat_id, document.buyer.vat_id) = (None, None);
+        document.seller.vat_id = None;
+        document.buyer.vat_id = None;
     }
     document
 }

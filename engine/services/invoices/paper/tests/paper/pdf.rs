@@ -210,7 +210,8 @@ fn unusual_unicode_characters_produce_a_valid_pdf() {
         .chain('\u{f8f0}'..='\u{10010}')
         .collect();
     let mut document = invoice(Language::En);
-    (document.seller.name, document.notes) = (all.clone(), vec![all]);
+    document.seller.name = all.clone();
+    document.notes = vec![all];
     print(&document, &extras()).run("qpdf --check in.pdf");
 }
 

@@ -166,7 +166,8 @@ pub fn credit_note() -> Document {
     let mut refund = item("Maintenance", "1.5", "MON", "1480", "0");
     refund.line.tax.category = Category::ReverseCharge;
     let mut document = document(Language::Fr, basis(vec![refund]));
-    (document.kind, document.due_date) = (Kind::CreditNote, None);
+    document.kind = Kind::CreditNote;
+    document.due_date = None;
     document.preceding = Some(Preceding {
         number: "2026-0977".to_owned(),
         issue_date: Some(date("2026-12-01")),

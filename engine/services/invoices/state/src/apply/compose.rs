@@ -395,15 +395,14 @@ fn unnamed_rate(name: &str) -> Result<TaxRate, RateError> {
         .replace(',', ".")
         .parse()
         .map_err(|_| RateError::Unknown(name.to_owned()))?;
-    let category = match percent {
-        _ if percent == Number::ZERO => Category::Zero,
-        _ if !(Number::ZERO..=100.into()).contains(&percent) => {
-            return Err(RateError::OutOfRange(percent));
-        }
-        _ if percent < Number::ONE && !name.ends_with('%') => {
-            return Err(RateError::Ambiguous(percent));
-        }
-        _ => Category::Standard,
+    let category = if percent == Number::ZERO {
+        Category::Zero
+    } else if !(Number::ZERO..=100.into()).contains(&percent) {
+        return Err(RateError::OutOfRange(percent));
+    } else if percent < Number::ONE && !name.ends_with('%') {
+        return Err(RateError::Ambiguous(percent));
+    } else {
+        Category::Standard
     };
     Ok(TaxRate {
         category: Some(category),

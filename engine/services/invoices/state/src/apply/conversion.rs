@@ -132,10 +132,12 @@ pub(super) fn to_undo(
 
 /// Returns the amount that a payment settles by default, or a refund if `sign` is -1.
 fn default_settled(invoice: &Summary, sign: i64) -> i64 {
-    match invoice.overpaid {
-        _ if sign > 0 => unsettled(invoice),
-        0 => invoice.paid - invoice.refunded,
-        overpaid => overpaid,
+    if sign > 0 {
+        unsettled(invoice)
+    } else if invoice.overpaid == 0 {
+        invoice.paid - invoice.refunded
+    } else {
+        invoice.overpaid
     }
 }
 

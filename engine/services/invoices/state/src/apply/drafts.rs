@@ -63,10 +63,7 @@ impl ApplyContext<'_, '_> {
             .tables()
             .first(sql, [id], |row| Ok((row.get(0)?, row.get::<_, i64>(1)?)))?
         {
-            Some((row_id, known)) if known == request => Ok(Some(Outcome {
-                row_id: row_id,
-                done: 0,
-            })),
+            Some((row_id, known)) if known == request => Ok(Some(Outcome { row_id, done: 0 })),
             Some(_) => Err(conflict(format!(
                 "`id`: `{}` was already used by a different request",
                 id.unwrap_or_default()
@@ -312,7 +309,8 @@ impl ApplyContext<'_, '_> {
             None,
             Some(cause),
             |summary| {
-                (summary.status, summary.payable) = (Status::Open, document.totals.payable);
+                summary.status = Status::Open;
+                summary.payable = document.totals.payable;
             },
         )?;
         self.apply_automatic_credit(invoice)

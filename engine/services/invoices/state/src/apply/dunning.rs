@@ -97,7 +97,8 @@ impl ApplyContext<'_, '_> {
             Some(to.join(", ")),
             None,
             |summary| {
-                (summary.reminders, summary.reminded_on) = (number, Some(today));
+                summary.reminders = number;
+                summary.reminded_on = Some(today);
             },
         )?;
         self.mail(

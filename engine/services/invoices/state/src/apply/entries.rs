@@ -73,9 +73,12 @@ pub fn tax_postings(document: &FullDocument, total: &TaxTotal) -> Vec<(String, i
 }
 
 /// One side of an entry: the sale or the payment. The other side is the change in the invoice's amounts.
-pub(super) struct Cause {
+pub struct Cause {
+    /// The accounting date.
     pub date: Date,
+    /// The description of the entry.
     pub description: String,
+    /// The ledger accounts, each with its amount. Debits are positive.
     pub postings: Vec<(String, i64)>,
 }
 

@@ -15,18 +15,30 @@ fn derive(summary: &mut Summary, today: Date) {
     let owed = summary.payable - summary.paid + summary.refunded - summary.credited;
     // A payment received after a write-off reduces the loss.
     summary.written_off = summary.written_off.min(owed.max(0));
-    (summary.open, summary.overpaid) = (owed.max(0) - summary.written_off, (-owed).max(0));
-    summary.status = match summary.status {
-        fixed @ (Status::Draft | Status::Void | Status::Issued) => fixed,
-        _ if summary.open > 0 && summary.due_date.is_some_and(|due| due < today) => Status::Overdue,
+    summary.open = owed.max(0) - summary.written_off;
+    summary.overpaid = (-owed).max(0);
+    summary.status = if matches!(
+        summary.status,
+        Status::Draft | Status::Void | Status::Issued
+    ) {
+        summary.status
+    } else if summary.open > 0 {
         // A node with a slow clock must not revert the overdue status.
-        Status::Overdue if summary.open > 0 => Status::Overdue,
-        _ if summary.open > 0 && summary.paid > summary.refunded => Status::PartlyPaid,
-        _ if summary.open > 0 && summary.sent_on.is_some() => Status::Sent,
-        _ if summary.open > 0 => Status::Open,
-        _ if summary.written_off > 0 => Status::Uncollectible,
-        _ if summary.credited > 0 && summary.credited >= summary.payable => Status::Credited,
-        _ => Status::Paid,
+        if summary.status == Status::Overdue || summary.due_date.is_some_and(|due| due < today) {
+            Status::Overdue
+        } else if summary.paid > summary.refunded {
+            Status::PartlyPaid
+        } else if summary.sent_on.is_some() {
+            Status::Sent
+        } else {
+            Status::Open
+        }
+    } else if summary.written_off > 0 {
+        Status::Uncollectible
+    } else if summary.credited > 0 && summary.credited >= summary.payable {
+        Status::Credited
+    } else {
+        Status::Paid
     };
 }
 

@@ -211,7 +211,9 @@ impl ApplyContext<'_, '_> {
         let invoices = self.assignable(names, line.amount, currency)?;
         match currency.exact(line.amount) {
             _ if invoices.is_empty() => {
-                (line.state, line.reason, line.invoices) = (LineState::Dismissed, None, Vec::new())
+                line.state = LineState::Dismissed;
+                line.reason = None;
+                line.invoices = Vec::new();
             }
             Some(amount) => self.pay_from(&mut line, amount, invoices)?,
             None => {

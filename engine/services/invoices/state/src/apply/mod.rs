@@ -14,7 +14,7 @@ mod dunning;
 mod entries;
 mod events;
 mod evidence;
-mod invariants;
+pub mod invariants;
 mod legacy;
 mod line_limits;
 mod pause;
@@ -31,9 +31,11 @@ mod unknown_numbers;
 
 pub use conformity::{missing_field, tax_error};
 pub use customer_credit::is_credit_automatic;
-pub use entries::{Account, account, tax_postings};
+pub use entries::{Account, Cause, account, tax_postings};
+pub use references::keys;
 pub use settlement::{CurrencyPayment, Settlement, SettlementCommand, Settlements};
 pub use stripe_account::StripeAccount;
+pub use unknown_numbers::{is_date, other_numbers};
 
 use crate::{
     command::{Command, Order, Outcome, Report},

@@ -223,10 +223,12 @@ impl ApplyContext<'_, '_> {
         }
 
         let amount = payment.amount;
-        let kind = match amount {
-            ..0 => EventKind::Refunded,
-            _ if amount < unsettled(&invoice.summary) => EventKind::PartlyPaid,
-            _ => EventKind::Paid,
+        let kind = if amount < 0 {
+            EventKind::Refunded
+        } else if amount < unsettled(&invoice.summary) {
+            EventKind::PartlyPaid
+        } else {
+            EventKind::Paid
         };
         self.record(invoice, kind, Some(detail), Some(cause), |summary| {
             summary.paid += amount.max(0);
@@ -284,15 +286,14 @@ impl ApplyContext<'_, '_> {
     ) -> Applied {
         let summary = &invoice.summary;
         require_finalized_invoice(summary)?;
-        match summary.status {
-            Status::Uncollectible => return Ok(()),
-            _ if summary.open == 0 => {
-                return Err(conflict(format!(
-                    "{} has no outstanding amount",
-                    summary.name()
-                )));
-            }
-            _ => {}
+        if summary.status == Status::Uncollectible {
+            return Ok(());
+        }
+        if summary.open == 0 {
+            return Err(conflict(format!(
+                "{} has no outstanding amount",
+                summary.name()
+            )));
         }
         let description = format!("Invoice {} is written off", summary.name());
         let cause = Cause {

@@ -23,7 +23,7 @@ pub(super) const MAX_SUGGESTED: usize = 5;
 
 /// Returns the keys of all candidate invoice numbers in a text. Payers change separators, and banks break lines
 /// anywhere.
-pub(super) fn keys(text: &str) -> Vec<String> {
+pub fn keys(text: &str) -> Vec<String> {
     let letters: Vec<char> = text.chars().collect();
     let runs = letters.chunk_by(|letter, next| {
         (letter.is_numeric(), letter.is_alphabetic()) == (next.is_numeric(), next.is_alphabetic())
@@ -112,24 +112,5 @@ impl ApplyContext<'_, '_> {
             }
         }
         Ok(invoices)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn invoice_number_matching_ignores_case_and_separators() {
-        let has = |text: &str| keys(text).contains(&key("INV-2027-0042"));
-        for text in [
-            "INV-2027-0042",
-            "Rg. inv 2027/0042 vom 3.1.",
-            "SVWZ+INV20270042Danke",
-            "INV-2027-00 42",
-        ] {
-            assert!(has(text), "{text}");
-        }
-        assert!(!has("INV-2027-00421") && !has("INV-2027-004"));
     }
 }

@@ -174,7 +174,8 @@ impl ApplyContext<'_, '_> {
     pub(super) fn cancel(&mut self, id: &str, from: Option<Date>) -> Applied {
         let mut subscription = self.running(id)?;
         if subscription.status != Status::Ended {
-            (subscription.status, subscription.fault) = (Status::Ending, None);
+            subscription.status = Status::Ending;
+            subscription.fault = None;
             let rest = from
                 .map(|from| self.rest(&subscription, Some(from)))
                 .transpose()?
@@ -248,7 +249,8 @@ impl ApplyContext<'_, '_> {
         subscription
             .pending
             .extend(prorated(&lines, rest, days, currency, remaining, (1, 1)));
-        (subscription.billed, subscription.current) = (lines, Some(rest));
+        subscription.billed = lines;
+        subscription.current = Some(rest);
         if subscription.pending.len() > MAX_PENDING {
             Err(conflict(format!(
                 "the changes would add more than {MAX_PENDING} proration lines to the next invoice"
@@ -280,7 +282,8 @@ impl ApplyContext<'_, '_> {
         }
         let mut draft = draft(&subscription.terms, period);
         if is_last {
-            (draft.lines, draft.period) = (Vec::new(), subscription.current);
+            draft.lines = Vec::new();
+            draft.period = subscription.current;
         }
         let document = self.compose_with(
             &draft,
@@ -319,8 +322,8 @@ impl ApplyContext<'_, '_> {
             },
             0,
         )?;
-        (subscription.billed, subscription.pending) =
-            (first_lines(&document, draft.lines.len()), Vec::new());
+        subscription.billed = first_lines(&document, draft.lines.len());
+        subscription.pending = Vec::new();
         self.issue(&mut invoice, document, &number)?;
         if let Some(to) = to {
             self.mail(
@@ -344,7 +347,8 @@ impl ApplyContext<'_, '_> {
         if is_last {
             subscription.status = Status::Ended;
         } else {
-            (subscription.periods, subscription.current) = (subscription.periods + 1, Some(period));
+            subscription.periods += 1;
+            subscription.current = Some(period);
         }
         Ok(())
     }
@@ -437,10 +441,12 @@ impl ApplyContext<'_, '_> {
     }
 
     fn save_subscription(&self, subscription: &Subscription) -> Result<(), SqlError> {
-        let next_day = match subscription.status {
-            Status::Ended => None,
-            _ if subscription.fault.is_some() => Some(self.today.plus(1)),
-            _ => Some(subscription.next_period().start),
+        let next_day = if subscription.status == Status::Ended {
+            None
+        } else if subscription.fault.is_some() {
+            Some(self.today.plus(1))
+        } else {
+            Some(subscription.next_period().start)
         };
         let sql = "UPDATE invoices_subscriptions SET next_day = ?2, is_stuck = ?3, body = ?4 WHERE id = ?1";
         self.change

@@ -151,7 +151,8 @@ impl ApplyContext<'_, '_> {
                 if invoice.summary.open > 0 =>
             {
                 // The invoice was partly paid in the meantime. A different amount needs a new idempotency key.
-                (charge.amount, task_row.task.id) = (invoice.summary.open, self.new_id("charge"));
+                charge.amount = invoice.summary.open;
+                task_row.task.id = self.new_id("charge");
                 return self.start(task_row);
             }
             (Report::Prepared(_), ..) => {

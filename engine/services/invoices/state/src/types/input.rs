@@ -169,8 +169,10 @@ pub fn check_mail(member: &str, address: &str) -> Result<String, ValidationError
 /// Validates a country code, and returns it in upper case.
 pub(super) fn check_country(member: &str, country: &str) -> Result<String, ValidationError> {
     let code = country.trim().to_ascii_uppercase();
+    if holdfast_en16931::codes::is_country(&code) {
+        return Ok(code);
+    }
     let hint = match code.as_str() {
-        _ if holdfast_en16931::codes::is_country(&code) => return Ok(code),
         "UK" => "GB",
         "EL" => "GR",
         _ => "DE or FR",

@@ -140,7 +140,8 @@ fn write_index(
     let mut smallest = u128::MAX;
     let mut largest = 0;
     let mut note = |id: u128| {
-        (smallest, largest) = (id.min(smallest), id.max(largest));
+        smallest = id.min(smallest);
+        largest = id.max(largest);
         ids += 1;
     };
     // Positions must follow the order of the records in the part: transfers, expiries, burnt ids.

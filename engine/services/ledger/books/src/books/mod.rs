@@ -143,7 +143,8 @@ impl Books {
                 ledger.limit(BalanceLimits::none(account));
             }
         }
-        (self.applied, self.persisted) = (state.applied, state.applied);
+        self.applied = state.applied;
+        self.persisted = state.applied;
         self.publish_expiry();
     }
 

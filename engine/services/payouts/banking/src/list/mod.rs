@@ -94,7 +94,7 @@ pub fn read_with(
     usual: &[Currency],
     options: &Options,
 ) -> Result<List, Vec<SheetError>> {
-    let table = Table::read_with(bytes, &SHAPE, options).map_err(|error| vec![error])?;
+    let table = Table::read(bytes, &SHAPE, options).map_err(|error| vec![error])?;
     let reader = Reader::new(&table, usual, options).map_err(|error| vec![error])?;
     let ignored = reader.columns.ignored();
     options
@@ -226,7 +226,8 @@ fn wrong_totals(reader: &Reader, rows: &[Row], totals: &[(&Record, usize)]) -> V
     });
     let check = |&(record, count): &(&Record, usize)| {
         if count > end {
-            (part, end) = (sums(&rows[end..count]), count);
+            part = sums(&rows[end..count]);
+            end = count;
         }
         let (total, named) = match reader.amount(record) {
             Ok(found) => found,

@@ -40,7 +40,8 @@ proptest! {
             _ => write_order(&order(Service::Sepa)),
         };
         for (at, from, byte, edit) in edits {
-            let (at, from) = (at.index(bytes.len()), from.index(bytes.len()));
+            let at = at.index(bytes.len());
+            let from = from.index(bytes.len());
             match edit {
                 0 => bytes[at] = byte,
                 1 => bytes[at] = bytes[from],

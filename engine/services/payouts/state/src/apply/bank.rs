@@ -87,7 +87,7 @@ impl Participant for Payouts {
     fn hand_over(
         &self,
         change: &mut Change<'_>,
-        line: &statement::Line,
+        line: &holdfast_statement::Line,
     ) -> Result<Option<OldBooking>, SqlError> {
         let sql = "SELECT state, ifnull(body, 'null') FROM payouts_lines WHERE id = ?1";
         let read = |row: &holdfast_tables::Row<'_>| Ok((row.get(0)?, column(row, 1)?));

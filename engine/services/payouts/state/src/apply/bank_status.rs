@@ -32,7 +32,8 @@ impl ApplyContext<'_, '_> {
             "an attempt settles only once its funds are posted: {}",
             attempt.end_to_end()
         );
-        (attempt.status, attempt.since) = (status, self.now);
+        attempt.status = status;
+        attempt.since = self.now;
     }
 
     /// Writes an attempt. A finished attempt keeps a due time while a statement line for it is outstanding.
@@ -218,7 +219,8 @@ impl ApplyContext<'_, '_> {
     fn advance(&mut self, attempt: &mut Attempt, update: &BankStatus) -> Result<(), SqlError> {
         if attempt.status < Status::Sent {
             self.set_status(attempt, Status::Sent);
-            (attempt.needs, attempt.due) = (0, Some(self.now + RESPONSE_TIMEOUT));
+            attempt.needs = 0;
+            attempt.due = Some(self.now + RESPONSE_TIMEOUT);
         }
         match update {
             BankStatus::Received => {}
@@ -352,7 +354,8 @@ impl ApplyContext<'_, '_> {
     ) -> Result<(), SqlError> {
         self.set_status(attempt, status);
         attempt.mark(Mark::EndedHere);
-        (attempt.needs, attempt.more.reason) = (0, reason);
+        attempt.needs = 0;
+        attempt.more.reason = reason;
         self.save(attempt)
     }
 

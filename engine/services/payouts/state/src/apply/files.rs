@@ -35,7 +35,7 @@ const ACH_FILES_A_DAY: i64 = 36;
 
 /// Returns true if a file's date has passed at the bank. `apply` knows no time zones, so this adds the file's age in
 /// seconds to the bank's local time of its creation.
-fn is_late((day, created): (Date, TimeOfDay), age: i64, date: Date) -> bool {
+pub fn is_late((day, created): (Date, TimeOfDay), age: i64, date: Date) -> bool {
     let seconds = i64::from(created.hour) * 3_600 + i64::from(created.minute) * 60 + age;
     age >= MIN_LATE_AGE && day.number() + seconds / DAY > date.number()
 }
@@ -105,7 +105,8 @@ impl ApplyContext<'_, '_> {
                 // limit.
                 match self.admit(attempt, reservations)? {
                     Admission::Passed => {
-                        (total, sent) = (total + amount, sent.saturating_add(amount));
+                        total += amount;
+                        sent = sent.saturating_add(amount);
                         chosen.push(id);
                     }
                     Admission::Stopped if planted!("stopped-payout-batched") => chosen.push(id),
@@ -114,12 +115,12 @@ impl ApplyContext<'_, '_> {
                 }
             }
             done.count += chosen.len() as u32;
-            match terms.scheme {
-                Scheme::Test => chosen
-                    .into_iter()
-                    .try_for_each(|id| self.simulate_bank(id))?,
-                _ if chosen.is_empty() => {}
-                _ => self.fill(&terms, leaving, &chosen, total)?,
+            if terms.scheme == Scheme::Test {
+                for id in chosen {
+                    self.simulate_bank(id)?;
+                }
+            } else if !chosen.is_empty() {
+                self.fill(&terms, leaving, &chosen, total)?;
             }
         }
         if sent != sent_before {
@@ -258,7 +259,8 @@ impl ApplyContext<'_, '_> {
 
     pub(super) fn set_state(&self, file: &mut FileRow, state: FileState) -> Result<Done, SqlError> {
         invariants::assert_file_transition(&file.id, file.state, state);
-        (file.state, file.since) = (state, self.now);
+        file.state = state;
+        file.since = self.now;
         file.update(self.change)?;
         Ok(Done {
             row_id: file.row_id,
@@ -453,7 +455,8 @@ impl ApplyContext<'_, '_> {
             }
             (FileVerdict::Lost, _) => known.map_or(Ok(()), rejection).and_then(|()| {
                 // The new round voids copies that are still being staged for the old one.
-                (file.round, file.token) = (file.round + 1, None);
+                file.round += 1;
+                file.token = None;
                 let state = if file.name.is_some() {
                     FileState::Written
                 } else {
@@ -542,32 +545,30 @@ impl ApplyContext<'_, '_> {
         let file = attempt
             .file
             .filter(|_| (Status::Sent..=Status::Settled).contains(&attempt.status));
-        let file = match file {
-            _ if attempt
-                .more
-                .recall
-                .is_some_and(|state| state != RecallState::Rejected) =>
-            {
-                return Ok(false);
-            }
-            _ if attempt.status < Status::Batched => {
-                return Err(conflict(format!(
-                    "{name} has not been sent: cancel it instead"
-                )));
-            }
-            _ if terms.scheme.is_ach() => {
-                return Err(conflict(
-                    "ACH does not support recalls: ask the bank for a reversal, and `resolve` the payout as returned",
-                ));
-            }
-            None => {
-                return Err(conflict(format!(
-                    "{name} is {} and is not in a file that was sent to a bank",
-                    attempt.status
-                )));
-            }
-            Some(file) => store::file(self.tables(), file)?,
+        if attempt
+            .more
+            .recall
+            .is_some_and(|state| state != RecallState::Rejected)
+        {
+            return Ok(false);
+        }
+        if attempt.status < Status::Batched {
+            return Err(conflict(format!(
+                "{name} has not been sent: cancel it instead"
+            )));
+        }
+        if terms.scheme.is_ach() {
+            return Err(conflict(
+                "ACH does not support recalls: ask the bank for a reversal, and `resolve` the payout as returned",
+            ));
+        }
+        let Some(file) = file else {
+            return Err(conflict(format!(
+                "{name} is {} and is not in a file that was sent to a bank",
+                attempt.status
+            )));
         };
+        let file = store::file(self.tables(), file)?;
         let mut recall = FileRow {
             format: Format::Camt056,
             recalls: Some((attempt.id, reason)),
@@ -577,23 +578,5 @@ impl ApplyContext<'_, '_> {
         attempt.more.recall = Some(RecallState::Requested);
         attempt.update(self.change)?;
         Ok(true)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_file_is_late_after_the_local_end_of_its_date() {
-        let monday = Date::new(2027, 1, 4).unwrap();
-        let at = |hour, minute| (monday, TimeOfDay { hour, minute });
-        let hours = |count: i64| count * 3_600;
-
-        assert!(!is_late(at(10, 0), hours(38) - 1, monday.plus(1)));
-        assert!(is_late(at(10, 0), hours(38), monday.plus(1)));
-        assert!(is_late(at(10, 0), hours(14), monday));
-        assert!(!is_late(at(23, 59), 120, monday));
-        assert!(is_late(at(23, 59), hours(1), monday));
     }
 }

@@ -11,7 +11,7 @@ use crate::{
 
 /// Asserts that an attempt's status transition is allowed. Transitions made in SQL have their precondition in the
 /// `WHERE` clause instead.
-pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
+pub fn assert_transition(attempt: &Attempt, to: Status) {
     use Status::*;
 
     let from = attempt.status;
@@ -40,7 +40,7 @@ pub(super) fn assert_transition(attempt: &Attempt, to: Status) {
 
 /// Asserts that a ledger entry fits the attempt's status before the transition. This ensures that a reservation is
 /// closed only once, and that only paid funds are returned.
-pub(super) fn assert_step(attempt: &Attempt, step: Step) {
+pub fn assert_step(attempt: &Attempt, step: Step) {
     let status = attempt.status;
     let is_allowed = match step {
         Step::Reserve => status == Status::Created,
@@ -60,7 +60,7 @@ pub(super) fn assert_step(attempt: &Attempt, step: Step) {
 }
 
 /// Asserts that a statement line equals its matched attempts plus the bank's charges.
-pub(super) fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: i64) {
+pub fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: i64) {
     let total = sum(attempts);
     assert!(
         total * amount.signum() - charges == amount,
@@ -69,7 +69,7 @@ pub(super) fn assert_line(id: &str, amount: i64, attempts: &[Attempt], charges: 
 }
 
 /// Asserts that a file's state transition is allowed. It moves backward only when an operator reports the file as lost.
-pub(super) fn assert_file_transition(id: &str, from: FileState, to: FileState) {
+pub fn assert_file_transition(id: &str, from: FileState, to: FileState) {
     use FileState::*;
 
     let is_allowed = match to {
@@ -82,61 +82,4 @@ pub(super) fn assert_file_transition(id: &str, from: FileState, to: FileState) {
         is_allowed,
         "a file's state follows the allowed transitions: {id} went from {from:?} to {to:?}"
     );
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::store::More;
-
-    fn attempt(status: Status) -> Attempt {
-        Attempt {
-            id: 17,
-            status,
-            since: 0,
-            rail: "sepa".to_owned(),
-            amount: 100,
-            fee: 0,
-            needs: 1,
-            earliest: 0,
-            due: None,
-            arrives: 0,
-            file: None,
-            trace: None,
-            marks: 0,
-            more: More::default(),
-            code: "A".to_owned(),
-            source: "liabilities:payouts:EUR".to_owned(),
-        }
-    }
-
-    #[test]
-    #[should_panic(expected = "went from batched to cancelled")]
-    fn cancelling_a_batched_attempt_panics() {
-        assert_transition(&attempt(Status::Batched), Status::Cancelled);
-    }
-
-    #[test]
-    #[should_panic(expected = "to approved, with 1 approvals missing")]
-    fn approving_without_all_approvals_panics() {
-        assert_transition(&attempt(Status::AwaitingApproval), Status::Approved);
-    }
-
-    #[test]
-    #[should_panic(expected = "a ledger entry fits its attempt's status: `return`")]
-    fn booking_a_return_twice_panics() {
-        assert_step(&attempt(Status::Returned), Step::Return);
-    }
-
-    #[test]
-    #[should_panic(expected = "L1 is -105, attempts 100, charges 4")]
-    fn a_line_with_an_unexplained_remainder_panics() {
-        assert_line("L1", -105, &[attempt(Status::Sent)], 4);
-    }
-
-    #[test]
-    #[should_panic(expected = "HF1 went from HandedOver to Staged")]
-    fn staging_an_already_submitted_file_panics() {
-        assert_file_transition("HF1", FileState::HandedOver, FileState::Staged);
-    }
 }

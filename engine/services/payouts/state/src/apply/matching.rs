@@ -145,24 +145,30 @@ impl ApplyContext<'_, '_> {
             && line.name.as_ref().is_none_or(is_ours);
         let is_return = line.returned.is_some()
             || line.amount > 0 && line.text.to_ascii_uppercase().contains("RETURN");
-        match file.filter(|file| file.account.id == account && line.amount < 0) {
+        let file = file.filter(|file| file.account.id == account && line.amount < 0);
+        if line.is_charge && line.amount < 0 && sum(&named) > -line.amount {
             // The charge for a payment may arrive as a separate line with the payment's references.
-            _ if line.is_charge && line.amount < 0 && sum(&named) > -line.amount => {
-                Ok(Match::Charge)
-            }
+            Ok(Match::Charge)
+        } else if line.amount > 0
+            && !is_return
+            && named.iter().any(|attempt| !attempt.status.is_unpaid())
+        {
             // Incoming payments carry their senders' end-to-end ids, which may collide with ours.
-            _ if line.amount > 0
-                && !is_return
-                && named.iter().any(|attempt| !attempt.status.is_unpaid()) =>
-            {
-                Ok(Match::Foreign)
-            }
-            _ if !named.is_empty() => Ok(fit(named, line)),
-            _ if line.is_charge => Ok(Match::Charge),
-            Some(file) if line.ends.is_empty() => self.match_file(&file, line),
-            _ if has_no_payee && line.amount < 0 => self.match_sum(account, line, |_| true),
-            _ if line.amount > 0 && is_return => self.match_returns(account, line),
-            _ => Ok(Match::Foreign),
+            Ok(Match::Foreign)
+        } else if !named.is_empty() {
+            Ok(fit(named, line))
+        } else if line.is_charge {
+            Ok(Match::Charge)
+        } else if let Some(file) = file
+            && line.ends.is_empty()
+        {
+            self.match_file(&file, line)
+        } else if has_no_payee && line.amount < 0 {
+            self.match_sum(account, line, |_| true)
+        } else if line.amount > 0 && is_return {
+            self.match_returns(account, line)
+        } else {
+            Ok(Match::Foreign)
         }
     }
 

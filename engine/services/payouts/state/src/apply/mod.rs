@@ -6,7 +6,7 @@ mod booking;
 mod dates;
 mod files;
 mod holds;
-mod invariants;
+pub mod invariants;
 mod legacy;
 mod lines;
 mod matching;
@@ -15,6 +15,8 @@ mod planted;
 mod records;
 mod responses;
 mod restore;
+
+pub use files::is_late;
 
 use crate::{
     command::{Command, Done, Order, Targets},

@@ -258,7 +258,8 @@ impl ApplyContext<'_, '_> {
         if let Some(slot) = slot.filter(|slot| {
             attempt.needs == 0 && !is_on_hold_in_file && Some(slot.departs) > attempt.due
         }) {
-            (attempt.due, attempt.arrives) = (Some(slot.departs), slot.arrives.number());
+            attempt.due = Some(slot.departs);
+            attempt.arrives = slot.arrives.number();
         }
         // An attempt in `Created` still lacks its reservation. `booked` advances it once the ledger confirms that.
         if attempt.needs == 0 && attempt.status == Status::AwaitingApproval {

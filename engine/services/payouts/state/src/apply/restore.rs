@@ -18,7 +18,8 @@ const DAYS_AHEAD: i64 = 5;
 impl ApplyContext<'_, '_> {
     /// Pauses payouts and marks unsent files as in doubt. None of them is delivered until an operator resolves it.
     pub(super) fn restored(&mut self) -> Result<(), SqlError> {
-        (self.control.is_restored, self.control.was_restored) = (true, true);
+        self.control.is_restored = true;
+        self.control.was_restored = true;
         self.control.traces += SKIPPED_TRACES;
         // Any of these may have been sent after the backup. `Staged` says that the bank may have the file.
         for state in [FileState::Cut, FileState::Written] {
@@ -31,7 +32,8 @@ impl ApplyContext<'_, '_> {
 
     /// Resumes sending. After a restore, payouts that may have been sent since the backup need an approval first.
     pub(super) fn resume(&mut self) -> Result<(), SqlError> {
-        (self.control.is_paused, self.now) = (false, self.clock);
+        self.control.is_paused = false;
+        self.now = self.clock;
         // Resuming is the operator's confirmation of this clock. Otherwise a suspect clock would keep the pause.
         self.control.seen = self.control.seen.map(|_| self.clock);
         if !std::mem::take(&mut self.control.is_restored) {

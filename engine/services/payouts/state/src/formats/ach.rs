@@ -157,7 +157,7 @@ fn settlement_date(file: &nacha::File, line: usize) -> Option<Date> {
 }
 
 /// Returns the date with this day of the year that is closest to `near`.
-fn closest_date(near: Date, day_of_year: i64) -> Option<Date> {
+pub fn closest_date(near: Date, day_of_year: i64) -> Option<Date> {
     let (year, ..) = near.parts();
     let dates =
         (year - 1..=year + 1).filter_map(|year| Some(Date::new(year, 1, 1)?.plus(day_of_year - 1)));
@@ -236,22 +236,5 @@ fn fact(
         | NoticeKind::RejectedChange { code } => Fact::Odd(format!(
             "in line {line}, banks dispute the answer to the entry {trace:015} ({code}). Ask the bank where the money is"
         )),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_settlement_date_may_be_in_another_year_than_its_file() {
-        let closest = |near: &str, day| {
-            closest_date(near.parse().unwrap(), day)
-                .unwrap()
-                .to_string()
-        };
-        assert_eq!(closest("2027-01-04", 365), "2026-12-31");
-        assert_eq!(closest("2026-12-31", 4), "2027-01-04");
-        assert_eq!(closest("2028-03-02", 61), "2028-03-01");
     }
 }

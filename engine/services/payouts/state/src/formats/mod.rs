@@ -5,6 +5,8 @@ mod ach;
 mod iso;
 pub mod statement;
 
+pub use ach::closest_date;
+
 use crate::{
     fact::Fact,
     select_attempts,
@@ -175,11 +177,15 @@ pub fn read(bytes: &[u8]) -> Result<Response, ParseError> {
 }
 
 fn read_facts(bytes: &[u8]) -> Result<ParsedResponse, ParseError> {
-    match bytes {
-        [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..] => Err(ParseError::Archive),
-        _ if bytes.trim_ascii().is_empty() => Err(ParseError::Empty),
-        _ if holdfast_iso20022::is_xml(bytes) => iso::read(bytes),
-        _ if holdfast_nacha::is_nacha(bytes) => ach::read(bytes),
-        _ => Err(ParseError::UnknownFormat),
+    if matches!(bytes, [b'P', b'K', 3, 4, ..] | [0x1F, 0x8B, ..]) {
+        Err(ParseError::Archive)
+    } else if bytes.trim_ascii().is_empty() {
+        Err(ParseError::Empty)
+    } else if holdfast_iso20022::is_xml(bytes) {
+        iso::read(bytes)
+    } else if holdfast_nacha::is_nacha(bytes) {
+        ach::read(bytes)
+    } else {
+        Err(ParseError::UnknownFormat)
     }
 }

@@ -245,10 +245,12 @@ impl Random {
             transfer.amount = all;
         }
         if !self.once_in(8) {
-            (transfer.debit_account_id, transfer.credit_account_id) = (0, 0);
+            transfer.debit_account_id = 0;
+            transfer.credit_account_id = 0;
         }
         if self.once_in(2) {
-            (transfer.ledger, transfer.code) = (0, 0);
+            transfer.ledger = 0;
+            transfer.code = 0;
         }
     }
 
