@@ -133,13 +133,16 @@ pub enum ClientError {
 /// A mismatch between the TLS settings of a client and a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsMismatch {
+    /// The node uses TLS, and the client does not.
     NodeUsesTls,
+    /// The client uses TLS, and the node does not.
     NodeUsesPlaintext,
+    /// The node's certificate was not accepted.
     Certificate,
 }
 
 impl ClientError {
-    /// Returns the likely TLS mismatch. This enum is exhaustive, and keeps only the text of HTTP and TLS errors.
+    /// Returns the likely TLS mismatch. The error has only the text of HTTP and TLS errors.
     pub fn tls_mismatch(&self) -> Option<TlsMismatch> {
         let message = self.to_string();
         // A TLS server's response to a plaintext request is not valid HTTP.

@@ -76,6 +76,7 @@ impl LogAudit {
         }
     }
 
+    /// Also records administrative changes in `admin_trail`.
     #[must_use]
     pub fn with_admin_trail(self, admin_trail: AdminTrail) -> LogAudit {
         LogAudit {
@@ -84,6 +85,7 @@ impl LogAudit {
         }
     }
 
+    /// Returns the trail of administrative changes, if there is one.
     pub fn admin_trail(&self) -> Option<&AdminTrail> {
         self.admin_trail.as_ref()
     }

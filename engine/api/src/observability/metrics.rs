@@ -29,6 +29,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    /// Creates metrics with this slow-request log and tracing.
     pub fn with_telemetry(telemetry: Telemetry) -> Metrics {
         Metrics {
             telemetry,
@@ -36,6 +37,7 @@ impl Metrics {
         }
     }
 
+    /// Returns the slow-request log and tracing.
     pub fn telemetry(&self) -> &Telemetry {
         &self.telemetry
     }

@@ -45,7 +45,7 @@ pub static SERVICE: Routes = Routes {
             operations: &[Revive::OPERATION],
         },
     ],
-    tables: Some(|services, _| services.with(AdminEntries)),
+    tables: Some(|services| services.with(AdminEntries)),
     ..Routes::BARE
 };
 

@@ -1,3 +1,5 @@
+//! Limits the work of one command.
+
 use crate::{
     KeyValue, KvError, MAX_COMMAND_KEYS, MAX_DELETED_BYTES, MAX_OUTCOME_BYTES, VERSION_BYTES,
 };

@@ -123,7 +123,7 @@ fn read_part(source: &mut dyn Read) -> Result<Vec<u8>, CorruptSnapshot> {
     }
 }
 
-fn decode_changes(part: &[u8], kv: &Kv) -> Result<(u64, Vec<Change>), CorruptSnapshot> {
+fn decode_changes(part: &[u8]) -> Result<(u64, Vec<Change>), CorruptSnapshot> {
     let ((at, mut changes), rest): ((u64, Vec<Change>), _) =
         postcard::take_from_bytes(part).map_err(corrupt)?;
     if !rest.is_empty() && !planted!("lease-keys-lost-in-snapshot") {
@@ -207,7 +207,7 @@ fn read_revision(
     if part.is_empty() {
         return Ok(false);
     }
-    let (at, changes) = decode_changes(&part, kv)?;
+    let (at, changes) = decode_changes(&part)?;
     if at <= *last || at > revision || changes.is_empty() {
         return Err(corrupt(format!(
             "invalid revision {at} after {last}, in a snapshot at revision {revision}"

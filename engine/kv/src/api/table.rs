@@ -19,6 +19,7 @@ use http::Method;
 
 holdfast_api::export_service!(DEFINITION);
 
+/// Describes the service to a node.
 pub const MANIFEST: Manifest = Manifest {
     aliases: &[
         "etcd",
@@ -66,7 +67,7 @@ const DEFINITION: Routes = Routes {
      JSON; values are arbitrary bytes, base64-encoded in JSON.",
     paths: &joined::<{ PATHS.len() + leases::PATHS.len() }>(PATHS, leases::PATHS),
     foreign: crate::etcd::serve::gateway::PATHS,
-    tables: Some(|services, _| services.with(import::Imports)),
+    tables: Some(|services| services.with(import::Imports)),
     page: Some(include_str!("../console.js")),
     ..Routes::BARE
 };

@@ -29,6 +29,7 @@ struct QueuedResponse {
     bytes: usize,
 }
 
+/// The queued responses of one watch stream.
 #[derive(Debug, Default)]
 pub struct Outbox {
     responses: Vec<QueuedResponse>,

@@ -1,7 +1,7 @@
 //! Compares each service's data with the shop's own record.
 
 use crate::{
-    ApplyError, NOTES, RANKING, Record, Result, Shop,
+    Fault, NOTES, RANKING, Record, Result, Shop,
     catalog::major,
     expect,
     open::text,
@@ -22,7 +22,7 @@ impl Shop {
                 currency: self.settings.currency,
             };
             audit.run().await.map_err(|fault| match fault {
-                ApplyError::Wrong(words) => ApplyError::Wrong(format!("at {endpoint}, {words}")),
+                Fault::Wrong(words) => Fault::Wrong(format!("at {endpoint}, {words}")),
                 fault => fault,
             })?;
         }

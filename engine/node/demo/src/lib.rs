@@ -56,7 +56,7 @@ fn expect<T: PartialEq + std::fmt::Debug>(label: &str, actual: T, expected: T) -
     if actual == expected {
         Ok(())
     } else {
-        Err(ApplyError::Wrong(format!(
+        Err(Fault::Wrong(format!(
             "{label}: {actual:?}, not {expected:?}"
         )))
     }

@@ -1,6 +1,6 @@
 //! JSON requests that are retried until they get a response, and executed exactly once.
 
-use crate::{ApplyError, Result};
+use crate::{Fault, Result};
 use bytes::Bytes;
 use holdfast_api::{
     ProblemKind,
@@ -107,7 +107,7 @@ impl Rest {
                 return Ok(response);
             }
             if host.now() > deadline {
-                return Err(ApplyError::Unanswered(format!(
+                return Err(Fault::Unanswered(format!(
                     "{target} still returns {response}"
                 )));
             }
@@ -143,10 +143,10 @@ impl Rest {
                 };
                 let message = format!("{} {}: {error}", call.method, call.target);
                 if !is_transient(&error) {
-                    return Err(ApplyError::Rejected(message));
+                    return Err(Fault::Rejected(message));
                 }
                 if host.now() > deadline {
-                    return Err(ApplyError::Unanswered(message));
+                    return Err(Fault::Unanswered(message));
                 }
                 host.sleep(pause).await;
                 pause = PAUSE.min(pause * 2);

@@ -1,7 +1,7 @@
 //! A visit, from the search to the order's invoice and payout.
 
 use crate::{
-    ApplyError, NAME, NOTES, RANKING, Result, Shop,
+    Fault, NAME, NOTES, RANKING, Result, Shop,
     catalog::{PRODUCTS, Product, VAT, WORDS, major},
     expect,
     open::text,
@@ -109,8 +109,7 @@ impl Shop {
         for (row, hit) in hits.iter().enumerate() {
             let score = response["outputs"][0]["data"][row].as_f64();
             let score = score.filter(|score| (score - f64::from(hit.appeal())).abs() < 1e-4);
-            let score =
-                score.ok_or_else(|| ApplyError::Wrong(format!("{hits:?} score {response}")))?;
+            let score = score.ok_or_else(|| Fault::Wrong(format!("{hits:?} score {response}")))?;
             if score > best.0 {
                 best = (score, hit);
             }

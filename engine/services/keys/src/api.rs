@@ -41,7 +41,7 @@ const DEFINITION: Routes = Routes {
             operations: &[Get::OPERATION, Revoke::OPERATION],
         },
     ],
-    tables: Some(|services, _| services.with(Keys)),
+    tables: Some(|services| services.with(Keys)),
     page: Some(include_str!("console.js")),
     ..Routes::BARE
 };

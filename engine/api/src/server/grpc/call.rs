@@ -16,7 +16,7 @@ use std::{
 use tonic::{Code, Status, body::Body};
 
 /// The default maximum size of a client message.
-pub(crate) const MESSAGE_BYTES: usize = 4 << 20;
+const MESSAGE_BYTES: usize = 4 << 20;
 
 /// A call whose request has not been read yet.
 pub struct Call {

@@ -18,7 +18,6 @@ use http::{HeaderMap, Request, Response, Uri, header};
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 use tonic::{Code, Status, body::Body, codegen::Service, server::NamedService};
 
-pub(crate) use call::MESSAGE_BYTES;
 pub use call::{Call, Requests};
 pub use framing::{Messages, ReadError, response};
 pub use metered::MeteredBody;

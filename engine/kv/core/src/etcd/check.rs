@@ -17,12 +17,17 @@ pub fn span(key: &Bytes, end: &Bytes) -> KeyRange {
 /// A key-value request, standalone or as a step of a transaction.
 #[derive(Clone, Copy)]
 pub enum Op<'a> {
+    /// Reads a range of keys.
     Range(&'a RangeRequest),
+    /// Puts a key.
     Put(&'a PutRequest),
+    /// Deletes a range of keys.
     Delete(&'a DeleteRangeRequest),
+    /// A transaction.
     Txn(&'a TxnRequest),
 }
 
+/// Returns the request of a transaction step. Fails if the step is empty.
 pub fn op(step: &RequestOp) -> Result<Op<'_>, Error> {
     let range = step.request_range.as_deref().map(Op::Range);
     let found = range
@@ -63,7 +68,9 @@ fn steps(txn: &TxnRequest) -> impl Iterator<Item = Op<'_>> {
 /// A permission that a request requires.
 #[derive(Clone, Copy)]
 pub enum Requirement<'a> {
+    /// Read permission on a key and its range end.
     Read(&'a Bytes, &'a Bytes),
+    /// Write permission on a key and its range end.
     Write(&'a Bytes, &'a Bytes),
     /// Write permission on all keys attached to this lease.
     Lease(i64),

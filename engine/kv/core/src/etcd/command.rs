@@ -20,23 +20,35 @@ use std::sync::Arc;
 
 const MARK: u8 = 0x40;
 
+/// What an [`EtcdCommand`] does.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Action {
+    /// Puts a key. The request is a `PutRequest`.
     Put,
+    /// Deletes keys. The request is a `DeleteRangeRequest`.
     Delete,
+    /// Executes a transaction. The request is a `TxnRequest`.
     Txn,
+    /// Raises the oldest readable revision.
     Compact {
+        /// The new oldest revision.
         revision: i64,
     },
     /// Scans about this many changes and removes the compacted versions.
     Sweep {
+        /// The number of changes to scan.
         changes: u32,
     },
+    /// Grants a lease.
     Grant {
+        /// The lease's ID.
         id: i64,
+        /// Its time to live, in seconds.
         ttl: u64,
     },
+    /// Revokes a lease, and deletes its keys.
     Revoke {
+        /// The lease's ID.
         id: i64,
     },
     /// Renews leases. The outcome has each lease's TTL in eight bytes; 0 if it no longer exists.
@@ -45,26 +57,37 @@ pub enum Action {
     Expire(Vec<(i64, u64)>),
     /// Checkpoints leases, each given with its stamp and remaining seconds.
     Checkpoint(Vec<(i64, u64, u64)>),
+    /// Changes users, roles or authentication.
     Users(UserChange),
+    /// Publishes a member's attributes.
     Card {
+        /// The member's ID.
         node: u64,
+        /// Its attributes.
         card: Card,
     },
     /// Raises or clears an alarm. The outcome is an `AlarmResponse`.
     Alarm {
+        /// The member's ID.
         node: u64,
+        /// etcd's `AlarmType`.
         kind: i32,
+        /// Whether the alarm is raised or cleared.
         is_raised: bool,
     },
     /// Adds keys of another store with their revisions; see [`Kv::import`]. The request is a `RangeResponse`. Since data
     /// version 26.
     Import {
+        /// The revision that the store is expected to have.
         after: u64,
+        /// The store's revision afterwards.
         revision: u64,
+        /// The ID and TTL of each lease.
         leases: Vec<(i64, u64)>,
     },
 }
 
+/// A log command: an action, its principal, and the etcd request as the client sent it.
 #[derive(Debug)]
 pub struct EtcdCommand {
     principal: Principal,
@@ -75,11 +98,14 @@ pub struct EtcdCommand {
 /// The outcome of a successfully applied command.
 #[derive(Clone, Debug, Default)]
 pub struct Applied {
+    /// The store's revision after the command.
     pub revision: u64,
+    /// The encoded response.
     pub response: Bytes,
 }
 
 impl EtcdCommand {
+    /// Encodes a command for the log.
     pub fn encode(principal: &Principal, action: &Action, request: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(16 + request.len());
         bytes.push(MARK);
@@ -102,6 +128,7 @@ impl EtcdCommand {
 }
 
 impl Applied {
+    /// Decodes a command's outcome, which is an error if the command failed.
     pub fn decode(mut outcome: Bytes) -> Result<Applied, Error> {
         match outcome.try_get_u8() {
             Ok(0) if outcome.len() >= 8 => Ok(Applied {

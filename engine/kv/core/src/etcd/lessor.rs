@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+/// The deadlines of leases on one node's clock.
 #[derive(Debug, Default)]
 pub struct Lessor {
     /// The last stamp processed.

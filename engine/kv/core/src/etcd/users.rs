@@ -27,14 +27,20 @@ pub enum Principal {
 /// A password hashed with PBKDF2-HMAC-SHA-256.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Password {
+    /// The number of iterations.
     pub rounds: u32,
+    /// The salt.
     pub salt: [u8; 16],
+    /// The derived key.
     pub hash: [u8; 32],
 }
 
+/// An etcd user.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct User {
+    /// The password, unless the user has none.
     pub password: Option<Password>,
+    /// The granted roles.
     pub roles: BTreeSet<String>,
     /// Increases when the user's tokens are invalidated.
     pub epoch: u64,
@@ -43,43 +49,68 @@ pub struct User {
 /// One permission of a role.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Grant {
+    /// etcd's `PermissionType`.
     pub kind: i32,
+    /// The first key of the range.
     pub key: Bytes,
+    /// The range end, in etcd's notation.
     pub end: Bytes,
 }
 
+/// A change of users, roles or authentication.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum UserChange {
+    /// Enables authentication.
     Enable,
+    /// Disables authentication.
     Disable,
+    /// Adds a user.
     AddUser(String, Option<Password>),
+    /// Deletes a user.
     DeleteUser(String),
+    /// Changes a user's password.
     SetPassword(String, Password),
+    /// Grants a role to a user.
     GrantRole {
+        /// The user's name.
         user: String,
+        /// The role's name.
         role: String,
     },
+    /// Revokes a role from a user.
     RevokeRole {
+        /// The user's name.
         user: String,
+        /// The role's name.
         role: String,
     },
+    /// Adds a role.
     AddRole(String),
+    /// Deletes a role.
     DeleteRole(String),
+    /// Grants a permission to a role.
     Permit(String, Grant),
+    /// Revokes a role's permission on a range.
     Forbid {
+        /// The role's name.
         role: String,
+        /// The first key of the range.
         key: Bytes,
+        /// The range end, in etcd's notation.
         end: Bytes,
     },
 }
 
+/// etcd's users and roles.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Users {
+    /// Whether authentication is enabled.
     pub is_on: bool,
     /// The number of changes so far.
     changes: u64,
     /// The number of attempted changes, used to determine which of two states is newer.
     pub generation: u64,
+    /// The users, by name.
     pub users: BTreeMap<String, User>,
     /// The permissions of each role, sorted by start key.
     pub roles: BTreeMap<String, Vec<Grant>>,
@@ -136,10 +167,12 @@ impl Users {
         }
     }
 
+    /// Checks that the principal is authenticated, if that is required.
     pub fn check_known(&self, principal: &Principal) -> Result<(), Error> {
         self.rights(principal).map(drop)
     }
 
+    /// Checks that the principal has unrestricted access.
     pub fn check_root(&self, principal: &Principal) -> Result<(), Error> {
         let rights = self.rights(principal)?;
         rights.map_or(Ok(()), |_| Err(Error::PERMISSION_DENIED))
@@ -160,6 +193,7 @@ impl Users {
         })
     }
 
+    /// Returns a role's permissions.
     pub fn permissions(&self, role: &str) -> Result<Vec<Permission>, Error> {
         let grants = self.roles.get(role).ok_or(Error::ROLE_NOT_FOUND)?;
         let all = grants.iter().map(|grant| Permission {
@@ -187,6 +221,7 @@ impl Users {
         }
     }
 
+    /// Applies a change.
     pub fn apply(&mut self, change: UserChange) -> Result<(), Error> {
         let epoch = self.changes + 1;
         self.generation += 1;

@@ -22,6 +22,7 @@ pub struct Lease {
     pub keys: OrdSet<Bytes>,
 }
 
+/// The leases. Each grant and renewal gets the next stamp.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Leases {
     all: OrdMap<i64, Lease>,
@@ -33,14 +34,17 @@ pub struct Leases {
 }
 
 impl Leases {
+    /// Returns a lease.
     pub fn get(&self, id: i64) -> Option<&Lease> {
         self.all.get(&id)
     }
 
+    /// Returns the number of leases.
     pub fn len(&self) -> usize {
         self.all.len()
     }
 
+    /// Whether there are no leases.
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
@@ -50,6 +54,7 @@ impl Leases {
         self.all.range(first..).map(|(id, _)| *id)
     }
 
+    /// Returns the stamp of the latest grant or renewal.
     pub fn last_stamp(&self) -> u64 {
         self.last_stamp
     }
@@ -64,6 +69,7 @@ impl Leases {
         ids.map(|(_, id)| (*id, &self.all[id]))
     }
 
+    /// Grants a lease of `ttl` seconds. Fails if the ID is in use.
     pub fn grant(&mut self, id: i64, ttl: u64) -> Result<(), Error> {
         if self.all.contains_key(&id) {
             return Err(Error::LEASE_EXISTS);

@@ -26,8 +26,11 @@ pub struct Metadata {
 /// The attributes of a member that are reported to etcd clients along with its ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
+    /// The member's name.
     pub name: String,
+    /// The URLs that it advertises to clients.
     pub client_urls: Vec<String>,
+    /// Whether it uses TLS with its peers.
     pub has_peer_tls: bool,
     /// Whether the member was added as a learner and its promotion has not been requested.
     pub was_learner: bool,

@@ -83,7 +83,9 @@ impl Stored {
 /// A change to one key. `stored` is `None` for a deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Change {
+    /// The key.
     pub key: Bytes,
+    /// Its new version.
     pub stored: Option<Stored>,
     /// Set only in memory. It is rebuilt when a snapshot is read, and files keep it in their marks.
     #[serde(skip)]
@@ -136,6 +138,7 @@ pub struct Kv {
     /// The memory limit, if any.
     memory_budget: Option<Arc<MemoryBudget>>,
     arena: EventArena,
+    /// The state beside the keys, such as leases and users.
     pub metadata: Metadata,
 }
 

@@ -94,6 +94,7 @@ impl Stream {
     }
 }
 
+/// A node's watch streams and their watchers.
 #[derive(Debug)]
 pub struct Watchers {
     /// The revision up to which all current watchers have received their events.

@@ -2,7 +2,7 @@
 #![cfg(all(feature = "columns", feature = "search"))]
 
 use crate::process::engine::{ENGINE, Engine};
-use holdfast_demo::{ApplyError, Settings, Shop, serve_site};
+use holdfast_demo::{Fault, Settings, Shop, serve_site};
 use holdfast_fixtures::free_ports;
 use holdfast_host::tokio_host;
 use std::{
@@ -171,6 +171,6 @@ fn audit_detects_a_duplicate_sale() {
             directory.path(),
         );
         let fault = shop.audit().await;
-        assert_matches!(&fault, Err(ApplyError::Wrong(words)) if words.contains("sales"));
+        assert_matches!(&fault, Err(Fault::Wrong(words)) if words.contains("sales"));
     }));
 }

@@ -1,13 +1,14 @@
 //! The table of API keys, with its commands and queries.
 //!
-//! `holdfast-keys` has the handlers, and re-exports the stable items.
+//! `holdfast-keys` has the handlers.
 
-pub mod command;
+mod command;
 pub mod query;
-pub mod service;
+mod service;
 
-use command::{
+pub use command::{
     Command, KeyRecord, KeysError, MAX_KEYS, MAX_NAME_BYTES, MAX_SCOPE_BYTES, MAX_SCOPES, NewKey,
     Outcome,
 };
 use holdfast_secrets::api_key::{KeyHash, KeyId};
+pub use service::{Keys, MAX_ENDED};

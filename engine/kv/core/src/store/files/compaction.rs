@@ -240,7 +240,6 @@ fn merge_history(
         !planted!("readable-version-merged-away") || changes.iter().any(is_present)
     });
     write_history(
-        store,
         &older.layers.latest,
         span,
         (marks, changes),

@@ -83,7 +83,7 @@ pub(super) fn flush(
             yielder.after(if has_time { work.sum() } else { 0 });
         });
         let content = (marks, changes);
-        let history = write_history(store, latest, sealed.span, content, disk, directory)?;
+        let history = write_history(latest, sealed.span, content, disk, directory)?;
         if !planted!("store-folder-unsynced") {
             disk.sync_dir(directory)?;
         }
@@ -125,7 +125,6 @@ fn write_keys(
 
 /// Writes a history file with these marks and changes.
 pub(super) fn write_history(
-    store: &Kv,
     latest: &LatestFiles,
     span: Span,
     (marks, changes): (
