@@ -105,8 +105,8 @@ fn walk(from: Id, end: &Finished<SocketAddrV4>) -> Walk {
         .map(|step| WalkStep {
             position: position(step.contact.id),
             named_by: step.named_by.map(u32::from),
-            asked_ms: step.queried_after as f64 / MS,
-            answered_ms: step.responded_after.map(|after| after as f64 / MS),
+            queried_ms: step.queried_after as f64 / MS,
+            responded_ms: step.responded_after.map(|after| after as f64 / MS),
             is_on_the_way: false,
         })
         .collect();

@@ -9,7 +9,7 @@ use crate::{
         explained::explained,
         kv::{self, Change, Watch},
     },
-    replicas::{self, ClientOptions, Cluster, MARKS, Setup, Workload},
+    replicas::{ClientOptions, Cluster, MARKS, Setup, Workload},
 };
 use bytes::Bytes;
 use holdfast_kv_core::{KeyRange, Kv, KvCommand, KvError, KvOutcome};

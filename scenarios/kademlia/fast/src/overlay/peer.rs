@@ -2,8 +2,8 @@
 
 use holdfast_kademlia::{Id, Node};
 use holdfast_sim::draw::{Domain, SeededRng};
-use rand::Rng;
-use std::net::SocketAddrV4;
+use rand::TryRng;
+use std::{convert::Infallible, net::SocketAddrV4};
 
 /// A node's random number generator. It takes 16 bytes, and each word is a function of seed, node, incarnation and
 /// counter.
@@ -18,20 +18,23 @@ impl Chance {
     }
 }
 
-impl Rng for Chance {
-    fn next_u32(&mut self) -> u32 {
-        (self.0.bits() >> 32) as u32
+impl TryRng for Chance {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok((self.0.bits() >> 32) as u32)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        self.0.bits()
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(self.0.bits())
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         for chunk in bytes.chunks_mut(8) {
             let word = self.0.bits().to_le_bytes();
             chunk.copy_from_slice(&word[..chunk.len()]);
         }
+        Ok(())
     }
 }
 

@@ -1,6 +1,6 @@
 //! Generates requests with boundary values for keys, values, limits and revisions.
 
-use super::{super::workload::Lengths, Position, Request};
+use super::{Position, Request};
 use bytes::Bytes;
 use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, Put, RangeRead, Step, Txn,
@@ -10,7 +10,7 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     plan::Plan,
 };
-use holdfast_worker::settings::Chosen;
+use holdfast_worker::settings::{Chosen, Lengths};
 
 /// Keys that are prefixes and successors of each other, with bytes that commonly expose ordering bugs.
 const KEYS: [&[u8]; 10] = [
