@@ -2,7 +2,7 @@
 
 use crate::{ElasticsearchSection, SearchHandle, elastic};
 use holdfast_api::{
-    Dispatcher, Handler, Parts, ReplyBody, Server,
+    ConfigError, Dispatcher, Handler, Parts, ReplyBody, Server,
     launch::{Launcher, NodeSettings, Setup, StartContext, Step},
     lifecycle::Lifecycle,
     table::Routes,
@@ -23,15 +23,18 @@ static SERVICE: Routes = Routes {
 struct Bound(Listener);
 
 impl Launcher for ElasticsearchSection {
-    fn validate(&self, node: &NodeSettings) -> Option<String> {
-        let exposed = self
-            .listen
-            .filter(|address| !(address.ip().is_loopback() || node.is_insecure || node.has_auth))?;
-        Some(format!(
-            "{KEY} is {exposed}, which is reachable from other machines, and authentication is disabled: any client can \
+    fn validate(&self, node: &NodeSettings) -> Result<(), ConfigError> {
+        let Some(address) = self.listen else {
+            return Ok(());
+        };
+        if address.ip().is_loopback() || node.is_insecure || node.has_auth {
+            return Ok(());
+        }
+        Err(ConfigError::new(format!(
+            "{KEY} is {address}, which is reachable from other machines, and authentication is disabled: any client can \
              read and modify all indexes. Set auth.mode = \"keys\", listen on 127.0.0.1, or pass --insecure \
              (node.insecure = true) if the network is trusted"
-        ))
+        )))
     }
 
     fn bind<'a>(&'a self, setup: &'a mut Setup) -> Step<'a> {

@@ -91,23 +91,24 @@ impl Syntax {
             ),
         };
 
-        let element = match element {
-            _ if quoted.is_none() && element.eq_ignore_ascii_case("null") => None,
-            _ if !element.contains('\\') => Some(element.into()),
-            _ if self.quote == '\'' => Some(Dialect::ClickHouse.unescape(element).ok()?.into()),
-            _ => {
-                let mut letters = element.chars();
-                let unescaped = std::iter::from_fn(|| {
-                    letters.next().and_then(|letter| {
-                        if letter == '\\' {
-                            letters.next()
-                        } else {
-                            Some(letter)
-                        }
-                    })
-                });
-                Some(unescaped.collect::<String>().into())
-            }
+        let element = if quoted.is_none() && element.eq_ignore_ascii_case("null") {
+            None
+        } else if !element.contains('\\') {
+            Some(element.into())
+        } else if self.quote == '\'' {
+            Some(Dialect::ClickHouse.unescape(element).ok()?.into())
+        } else {
+            let mut letters = element.chars();
+            let unescaped = std::iter::from_fn(|| {
+                letters.next().and_then(|letter| {
+                    if letter == '\\' {
+                        letters.next()
+                    } else {
+                        Some(letter)
+                    }
+                })
+            });
+            Some(unescaped.collect::<String>().into())
         };
         Some((element, rest))
     }
@@ -272,17 +273,19 @@ pub fn in_clickhouse(ty: SqlType, value: &Value) -> Result<String> {
         text.extend((at > 0).then_some(syntax.separators[at % syntax.separators.len()]));
         let ty = types[at % 2];
         let shown = ty.show_in_clickhouse(value);
-        text += &match ty {
-            _ if value.is_null() => "NULL".into(),
-            _ if ty.is_number() || ty == Type::Bool => shown,
-            _ => format!(
+        text += &if value.is_null() {
+            "NULL".into()
+        } else if ty.is_number() || ty == Type::Bool {
+            shown
+        } else {
+            format!(
                 "'{}'",
                 shown
                     .replace('\\', "\\\\")
                     .replace('\'', "\\'")
                     .replace('\n', "\\n")
                     .replace('\t', "\\t")
-            ),
+            )
         };
     }
     text.push(syntax.brackets[1]);

@@ -18,7 +18,6 @@ use crate::{
     settings::Settings,
 };
 use holdfast_api::{Scope, auth::Identity};
-use holdfast_columnar as columnar;
 use holdfast_columnar::Temporary;
 use holdfast_sql::{
     Batch, Dialect, Environment, ErrorKind, ExternalFunction, Moment, Name, Planner, Reservation,
@@ -46,15 +45,15 @@ pub(crate) fn is_system(schema: &str) -> bool {
 
 /// Returns the relations, without the hidden placeholders for empty schemas.
 pub(crate) fn user_relations(
-    catalog: &columnar::Catalog,
-) -> impl Iterator<Item = (&Name, &columnar::Table)> {
+    catalog: &holdfast_columnar::Catalog,
+) -> impl Iterator<Item = (&Name, &holdfast_columnar::Table)> {
     catalog.tables().filter(|(name, _)| !name.is_schema())
 }
 
 /// Returns the relations that store rows.
 pub(crate) fn user_tables(
-    catalog: &columnar::Catalog,
-) -> impl Iterator<Item = (&Name, &columnar::Table)> {
+    catalog: &holdfast_columnar::Catalog,
+) -> impl Iterator<Item = (&Name, &holdfast_columnar::Table)> {
     user_relations(catalog).filter(|(_, table)| {
         matches!(
             table.schema().kind(),
@@ -75,7 +74,7 @@ pub(crate) fn qualified(name: &Name) -> String {
 /// The relations that a client can see, and how it names them.
 #[derive(Clone)]
 pub(crate) struct Names {
-    pub catalog: columnar::Catalog,
+    pub catalog: holdfast_columnar::Catalog,
     pub identity: Identity,
     temporary: Temporary,
     search_path: Vec<String>,
@@ -84,7 +83,7 @@ pub(crate) struct Names {
 impl Names {
     pub fn new(
         identity: &Identity,
-        stored: columnar::Catalog,
+        stored: holdfast_columnar::Catalog,
         temporary: &Temporary,
         search_path: Vec<String>,
     ) -> Names {
@@ -107,7 +106,7 @@ impl Names {
     }
 
     /// Finds a user's relation.
-    pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+    pub fn stored(&self, name: &Name) -> Result<(&Name, &holdfast_columnar::Table)> {
         let name = self.qualify(name);
         if is_system(&name.schema) {
             Err(ErrorKind::Invalid.because(format!(
@@ -148,7 +147,7 @@ pub(crate) struct StatementContext {
     /// Whether the statement's changes to sequences will be committed.
     pub writes: bool,
     /// All relations, including those that the client cannot see.
-    pub all: columnar::Catalog,
+    pub all: holdfast_columnar::Catalog,
     pub environment: Environment,
     pub settings: Settings,
     pub activity: Arc<Activity>,
@@ -173,12 +172,12 @@ impl StatementContext {
     }
 
     /// Finds a user's relation.
-    pub fn stored(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+    pub fn stored(&self, name: &Name) -> Result<(&Name, &holdfast_columnar::Table)> {
         self.names.stored(name)
     }
 
     /// Finds a relation, or the destination of a materialized view that has one.
-    pub fn storage(&self, name: &Name) -> Result<(&Name, &columnar::Table)> {
+    pub fn storage(&self, name: &Name) -> Result<(&Name, &holdfast_columnar::Table)> {
         let found = self.stored(name)?;
         let destination = found
             .1

@@ -1,7 +1,6 @@
 //! Users' relations and their OIDs, as the system tables list them.
 
 use super::{StatementContext, user_relations};
-use holdfast_columnar as columnar;
 use holdfast_columnar::{Column, Details, Schema, UniqueKey};
 use holdfast_sql::{Name, command::RelationKind};
 
@@ -16,7 +15,7 @@ pub(crate) const MAX_CHECKS: usize = 95;
 #[derive(Clone, Copy)]
 pub(super) struct Relation<'a> {
     pub name: &'a Name,
-    pub table: &'a columnar::Table,
+    pub table: &'a holdfast_columnar::Table,
     pub schema: &'a Schema,
     pub details: &'a Details,
     pub oid: i64,

@@ -2,7 +2,6 @@
 
 use super::StatementContext;
 use crate::{access::READS, clickhouse::replacing::current_rows};
-use holdfast_columnar as columnar;
 use holdfast_columnar::{Column, Schema, Source, ViewDefinition};
 use holdfast_sql::{
     Catalog, Command, Dialect, Environment, Error, ErrorKind, ExternalFunction, Moment, Name,
@@ -206,7 +205,7 @@ impl Recorder<'_> {
         if self.context.system_name(written).is_none()
             && sources.iter().all(|source| source.written != *written)
         {
-            let (name, table): (_, &columnar::Table) = self.context.storage(written)?;
+            let (name, table): (_, &holdfast_columnar::Table) = self.context.storage(written)?;
             sources.push(Source::new(written.clone(), name.clone(), table.schema()));
         }
         Ok(())

@@ -11,7 +11,6 @@ mod separated;
 
 use crate::{clickhouse::native, job::Job, postgres::binary, spool::Spool};
 use holdfast_api::Problem;
-use holdfast_columnar as columnar;
 use holdfast_columnar::{Batches, Exchange};
 use holdfast_sql::{
     Array, Batch, Builder, Error, ErrorKind, Field, Result, SessionZone, Type, Value, cast, quote,
@@ -207,8 +206,8 @@ fn no_target(targets: &Targets, name: &str) -> Error {
         .collect();
     ErrorKind::NoColumn.because(format!(
         "column \"{}\" of the file does not exist in the table (available: {})",
-        columnar::sql::excerpt(name),
-        columnar::sql::excerpt(&names.join(", "))
+        holdfast_sql::excerpt(name),
+        holdfast_sql::excerpt(&names.join(", "))
     ))
 }
 
@@ -305,7 +304,7 @@ impl Input {
             format,
             &targets,
         ) {
-            (Some(exchange), ..) => columnar::import(exchange, reader(), budget)?,
+            (Some(exchange), ..) => holdfast_columnar::import(exchange, reader(), budget)?,
             (None, "parquet" | "arrow" | "arrowstream", _) => {
                 return Err(ErrorKind::Value.because(format!("the file is not in {format} format")));
             }

@@ -143,7 +143,6 @@ impl Connection {
                     .await
                     .map(Outcome::Run);
             }
-            _ => return Err(Error::unsupported("this command").into()),
         };
         self.complete(tag, rows);
         Ok(Outcome::Done)

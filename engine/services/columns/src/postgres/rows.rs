@@ -107,14 +107,15 @@ impl DataRows {
                 for (array, (_, ty, is_binary)) in columns.iter().zip(&self.columns) {
                     out.extend((-1i32).to_be_bytes());
                     let start = out.len();
-                    match is_binary {
-                        _ if array.is_null(row) => continue,
-                        true => {
-                            written = written
-                                .clone()
-                                .and(binary::write(&array.get(row), *ty, out))
-                        }
-                        false => drop(ValueStyle::Postgres.write(array, row, ty.ty, out)),
+                    if array.is_null(row) {
+                        continue;
+                    }
+                    if *is_binary {
+                        written = written
+                            .clone()
+                            .and(binary::write(&array.get(row), *ty, out));
+                    } else {
+                        drop(ValueStyle::Postgres.write(array, row, ty.ty, out));
                     }
                     let length = (out.len() - start) as u32;
                     out[start - 4..start].copy_from_slice(&length.to_be_bytes());

@@ -37,7 +37,7 @@ pub struct PublishLauncher<'a> {
 }
 
 impl Launcher for PublishLauncher<'_> {
-    fn validate(&self, _: &NodeSettings) -> Result<(), ConfigError> {
+    fn validate(&self, _: &NodeSettings) -> std::result::Result<(), ConfigError> {
         if self.section.directory.is_some() && !self.columns.enabled {
             return Err(ConfigError::new(
                 "publish.directory is set, but columns.enabled is false",

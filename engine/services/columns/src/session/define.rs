@@ -83,14 +83,11 @@ pub(super) fn claim(
 }
 
 /// Builds the definition of a table with these columns.
-pub(super) fn schema_of(
-    context: &StatementContext,
-    columns: impl IntoIterator<Item = (Field, SqlType)>,
-) -> Result<Schema> {
+pub(super) fn schema_of(columns: impl IntoIterator<Item = (Field, SqlType)>) -> Result<Schema> {
     let mut schema = Schema::default();
     columns
         .into_iter()
-        .try_for_each(|(field, ty)| add_plain(context, &mut schema, field, ty.subtype))?;
+        .try_for_each(|(field, ty)| add_plain(&mut schema, field, ty.subtype))?;
     if schema.columns.is_empty() {
         Err(ErrorKind::Invalid.because("a table must have at least one column"))
     } else {
@@ -98,12 +95,7 @@ pub(super) fn schema_of(
     }
 }
 
-pub(super) fn add_plain(
-    context: &StatementContext,
-    schema: &mut Schema,
-    field: Field,
-    subtype: Subtype,
-) -> Result<()> {
+pub(super) fn add_plain(schema: &mut Schema, field: Field, subtype: Subtype) -> Result<()> {
     schema.add(field, None, Value::Null)?;
     schema
         .details
@@ -155,12 +147,7 @@ impl Definition<'_> {
         column: &ColumnDefinition,
         options: &ColumnOptions,
     ) -> Result<bool> {
-        add_plain(
-            self.context,
-            &mut self.schema,
-            column.field.clone(),
-            options.subtype,
-        )?;
+        add_plain(&mut self.schema, column.field.clone(), options.subtype)?;
         let at = self.schema.columns.len() - 1;
         self.schema.columns[at].default.clone_from(&column.default);
         self.schema
@@ -220,8 +207,7 @@ impl Definition<'_> {
         self.schema.details.change_column(column.id, |column| {
             column.identity = Some((identity, name.clone()))
         });
-        self.changes
-            .step(Step::Create(name, sequence(self.context, options)?));
+        self.changes.step(Step::Create(name, sequence(options)?));
         Ok(())
     }
 
@@ -436,10 +422,8 @@ pub(super) fn create(
         let columns = query
             .iter()
             .flat_map(|query| query.fields.iter().zip(&query.types));
-        table.schema = schema_of(
-            context,
-            columns.map(|(field, ty)| (Field::new(&field.name, field.ty), *ty)),
-        )?;
+        table.schema =
+            schema_of(columns.map(|(field, ty)| (Field::new(&field.name, field.ty), *ty)))?;
     }
     table.apply_options(create, options)?;
 
@@ -467,9 +451,8 @@ pub(super) fn create(
     })
 }
 
-fn sequence(context: &StatementContext, options: &SequenceOptions) -> Result<Schema> {
+fn sequence(options: &SequenceOptions) -> Result<Schema> {
     let mut schema = schema_of(
-        context,
         Sequences::fields()
             .into_iter()
             .map(|field| (field.clone(), field.ty.into())),
@@ -502,7 +485,7 @@ pub(super) fn create_sequence(
     let definition = Definition {
         context,
         name,
-        schema: sequence(context, options)?,
+        schema: sequence(options)?,
         changes,
     };
     Ok(definition.create(Lifetime::Permanent).1)
@@ -519,10 +502,7 @@ pub(super) fn create_schema(context: &StatementContext, create: &Create) -> Resu
     if !context.schemas().contains(&schema.as_str()) {
         changes.step(Step::Create(
             create.name.clone(),
-            schema_of(
-                context,
-                [(Field::new("schema", Type::Bool), Type::Bool.into())],
-            )?,
+            schema_of([(Field::new("schema", Type::Bool), Type::Bool.into())])?,
         ));
     } else if create.if_there == IfThere::Fail {
         return Err(ErrorKind::Exists.because(format!("schema {} already exists", quote(schema))));

@@ -70,7 +70,7 @@ pub(super) fn load(
                 .fields
                 .iter()
                 .map(|field| (Field::new(&field.name, field.ty), field.ty.into()));
-            let mut schema = define::schema_of(context, columns)?;
+            let mut schema = define::schema_of(columns)?;
             schema.sort_by = define::ids_of(&schema, import.map_or(&[], |import| &import.sort_by))?;
             changes.step(Step::Create(name.clone(), schema.clone()));
             changes.report.created = schema.fields();

@@ -132,7 +132,7 @@ pub(super) fn create(
                     ..column.clone()
                 });
             }
-            None => add_plain(context, &mut schema, field, ty.subtype)?,
+            None => add_plain(&mut schema, field, ty.subtype)?,
         }
     }
     let mut relation = Definition {

@@ -188,9 +188,9 @@ impl Import<'_> {
 
     async fn add_text(&mut self, name: &str, text: &str) -> Result<(), Failure> {
         let format = self.arguments.format(name, text);
-        let mut read = format.read_with(name, text, &self.known, &self.arguments.options);
+        let mut read = format.read(name, text, &self.known, &self.arguments.options);
         if !read.mappings.is_empty() && self.learn_fields().await? {
-            read = format.read_with(name, text, &self.known, &self.arguments.options);
+            read = format.read(name, text, &self.known, &self.arguments.options);
         }
         self.define(read.mappings).await?;
         read.warnings

@@ -73,7 +73,7 @@ const fn operation(method: Method, effect: Effect) -> Operation {
         types: None,
         request: None,
         reply: Described::text("application/json", "The response in Elasticsearch format."),
-        refusals: &[],
+        errors: &[],
         run: serve,
     }
 }

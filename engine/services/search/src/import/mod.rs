@@ -81,11 +81,6 @@ pub struct Records<'a> {
 }
 
 /// Decompresses gzip and decodes a file that was found in a directory. Returns `None` if it is not text.
-pub fn decode(bytes: Vec<u8>) -> Result<Option<String>, String> {
-    decode_found(bytes, &Options::default())
-}
-
-/// Like [`decode`], with options.
 pub fn decode_found(bytes: Vec<u8>, options: &Options) -> Result<Option<String>, String> {
     if holdfast_tabular::is_archive(&bytes) {
         return Ok(None);
@@ -145,13 +140,8 @@ impl Format {
         }
     }
 
-    /// Reads the documents of the file with this name.
-    pub fn read<'a>(self, name: &str, text: &'a str, known: &Known) -> Records<'a> {
-        self.read_with(name, text, known, &Options::default())
-    }
-
-    /// Like [`Format::read`], with options for tables.
-    pub fn read_with<'a>(
+    /// Reads the documents of the file with this name. `options` apply to tables.
+    pub fn read<'a>(
         self,
         name: &str,
         text: &'a str,

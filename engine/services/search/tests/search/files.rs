@@ -1,14 +1,17 @@
 //! Files as people save them.
 
 use crate::Random;
-use holdfast_search::import::{Format, Known, decode};
+use holdfast_search::import::{Format, Known, decode_found};
+use holdfast_tabular::Options;
 use serde_json::{Value, json};
 
 /// Returns each document, or the line of one that is refused.
 fn read(name: &str, bytes: &[u8]) -> Value {
-    let text = decode(bytes.to_vec()).expect("no gzip").expect("text");
+    let text = decode_found(bytes.to_vec(), &Options::default())
+        .expect("no gzip")
+        .expect("text");
     let records = Format::of(name, &text)
-        .read(name, &text, &Default::default())
+        .read(name, &text, &Known::default(), &Options::default())
         .records;
     records
         .map(|record| {
@@ -59,7 +62,12 @@ fn ambiguous_values_stay_text_and_bad_lines_fail_individually() {
         json!([{"a": 1}, 2, {"a": 3}, 4])
     );
     let mappings = Format::Json
-        .read("a", r#"{"price":9} {"price":9.5}"#, &Default::default())
+        .read(
+            "a",
+            r#"{"price":9} {"price":9.5}"#,
+            &Known::default(),
+            &Options::default(),
+        )
         .mappings;
     assert_eq!(json!(mappings), json!({"price": {"type": "double"}}));
 }
@@ -88,7 +96,10 @@ fn malformed_or_ambiguous_input_is_reported() {
         ("Title\na,b\nc,d", "line 1"),
     ] {
         assert!(
-            Format::Csv.read("a", table, &Known::default()).warnings[0].contains(doubt),
+            Format::Csv
+                .read("a", table, &Known::default(), &Options::default())
+                .warnings[0]
+                .contains(doubt),
             "{table}"
         );
     }
@@ -99,7 +110,7 @@ fn malformed_or_ambiguous_input_is_reported() {
     };
     let sources = |format: Format, text| {
         format
-            .read("a", text, &known)
+            .read("a", text, &known, &Options::default())
             .records
             .map(|record| record.source.unwrap_or_default())
             .collect::<Vec<_>>()

@@ -4,7 +4,7 @@ use crate::{Random, elastic, items, put_all, text};
 use holdfast_fixtures::{Engine, public, skip};
 use holdfast_fulltext::Definition;
 use holdfast_lucene::{Case, Operator, Parser, Pattern, Syntax};
-use holdfast_search::import::decode;
+use holdfast_search::import::decode_found;
 use serde_json::{Value, json};
 use std::{
     assert_matches, fs,
@@ -213,8 +213,11 @@ fn the_recorded_examples_print_as_in_lucene() {
 /// Returns the documents, with title and text as one, and the questions.
 fn cranfield() -> Option<(Vec<String>, Vec<Value>)> {
     let read = |name: &str| -> Option<Vec<Value>> {
-        let lines = decode(fs::read(public(&format!("cranfield/{name}"))?).expect("a file"))
-            .expect("gzip")?;
+        let lines = decode_found(
+            fs::read(public(&format!("cranfield/{name}"))?).expect("a file"),
+            &Default::default(),
+        )
+        .expect("gzip")?;
         Some(
             lines
                 .lines()

@@ -226,13 +226,14 @@ impl<'a> Planner<'a> {
         } in subqueries
         {
             let outer = plan.outer_columns();
-            let join = match is_test {
-                _ if outer.is_empty() => None,
-                true => decorrelate(plan.clone(), &outer)
-                    .map(|(plan, tied)| (JoinKind::Mark(result), plan, tied, None)),
-                false => self
-                    .lookup(plan.clone(), &outer)
-                    .map(|(plan, tied, value)| (JoinKind::Single, plan, tied, Some(value))),
+            let join = if outer.is_empty() {
+                None
+            } else if is_test {
+                decorrelate(plan.clone(), &outer)
+                    .map(|(plan, tied)| (JoinKind::Mark(result), plan, tied, None))
+            } else {
+                self.lookup(plan.clone(), &outer)
+                    .map(|(plan, tied, value)| (JoinKind::Single, plan, tied, Some(value)))
             };
             rows = match join {
                 Some((kind, plan, tied, None)) => rows.join(kind, plan, tied),

@@ -332,10 +332,13 @@ impl Parser<'_> {
         } else {
             return Ok(atom);
         };
-        let preference = match self.takes("?") {
-            _ if is_fixed => atom.preference,
-            true => Some(Preference::Shortest),
-            false => Some(Preference::Longest),
+        let is_lazy = self.takes("?");
+        let preference = if is_fixed {
+            atom.preference
+        } else if is_lazy {
+            Some(Preference::Shortest)
+        } else {
+            Some(Preference::Longest)
         };
 
         let repeated = |min: u16, max: Option<u16>| {
