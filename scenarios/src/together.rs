@@ -161,7 +161,7 @@ async fn simulate(world: World) -> u64 {
         result.unwrap_or_else(|fault| {
             let property = match fault {
                 Fault::Wrong(_) => "books-agree",
-                Fault::Refused(_) => "refusal",
+                Fault::Rejected(_) => "refusal",
                 Fault::Unanswered(_) | Fault::Stage(_) => "liveness",
             };
             own.fail(property, format!("shop: {fault}"), None);
@@ -236,7 +236,7 @@ async fn keep_shop(world: &World, host: &Host) -> Result<u64, Fault> {
         site: "http://shop".to_owned(),
         // The invoices workload uses euros and francs.
         currency: "DKK",
-        patience: Duration::from_secs(120),
+        timeout: Duration::from_secs(120),
     };
     let shop = Shop::new(host, settings);
     Box::pin(shop.open()).await?;

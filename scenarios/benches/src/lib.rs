@@ -225,7 +225,8 @@ fn table(rows: &[BenchRow]) -> String {
             "{:<name$}  {:>12.1} {:<unit$}",
             row.name, row.value, row.unit
         );
-        if let (Some(baseline), Some(value), Some(ratio)) = (&row.rival, row.rival_value, row.ratio)
+        if let (Some(baseline), Some(value), Some(ratio)) =
+            (&row.baseline, row.baseline_value, row.ratio)
         {
             text += &format!("  {ratio:.2}x of {value:.1}, {baseline}");
         }

@@ -84,8 +84,8 @@ pub fn rows(libtorrent: Option<&Path>) -> Result<Vec<BenchRow>> {
     let mut row = |name: &str, value: f64, unit: &str, note: &str, baseline: Option<f64>| {
         let mut row = plain_row(name, value, unit, note);
         if let Some(baseline) = baseline {
-            row.rival = Some("libtorrent".into());
-            row.rival_value = Some(baseline);
+            row.baseline = Some("libtorrent".into());
+            row.baseline_value = Some(baseline);
             row.ratio = Some(value / baseline);
         }
         rows.push(row);

@@ -60,8 +60,8 @@ pub fn plain_row(name: &str, value: f64, unit: &str, note: &str) -> BenchRow {
         name: name.into(),
         value,
         unit: unit.into(),
-        rival: None,
-        rival_value: None,
+        baseline: None,
+        baseline_value: None,
         ratio: None,
         note: note.into(),
     }
@@ -76,8 +76,8 @@ pub fn baseline_row(
     note: &str,
 ) -> BenchRow {
     BenchRow {
-        rival: Some(baseline.0.into()),
-        rival_value: Some(baseline.1),
+        baseline: Some(baseline.0.into()),
+        baseline_value: Some(baseline.1),
         ratio: Some(value / baseline.1),
         ..plain_row(name, value, unit, note)
     }

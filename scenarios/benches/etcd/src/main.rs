@@ -229,7 +229,7 @@ fn run(options: &Options) -> Result<()> {
     }
     for row in rows {
         print!("{:<48}{:>10.2} {:<6}", row.name, row.value, row.unit);
-        match (row.ratio, row.rival_value) {
+        match (row.ratio, row.baseline_value) {
             (Some(ratio), Some(value)) => println!("{ratio:>6.2}x of etcd's {value:.2}"),
             _ => println!(),
         }

@@ -64,8 +64,8 @@ fn row(name: &str, value: f64, unit: &str, note: String) -> BenchRow {
         name: name.into(),
         value,
         unit: unit.into(),
-        rival: None,
-        rival_value: None,
+        baseline: None,
+        baseline_value: None,
         ratio: None,
         note,
     }
@@ -148,8 +148,8 @@ fn bench(seed: u64, nodes: u32) -> Vec<BenchRow> {
     ] {
         let base_row = row(name, value, unit, note.clone());
         rows.push(BenchRow {
-            rival: Some("flooding".into()),
-            rival_value: Some(baseline),
+            baseline: Some("flooding".into()),
+            baseline_value: Some(baseline),
             ratio: Some(value / baseline),
             ..base_row
         });

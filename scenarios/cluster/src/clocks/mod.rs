@@ -60,7 +60,7 @@ const BUGS: &[Planted] = planted_bugs! {
         "V10" "journal-not-written" "holdfast-journal",
             "acknowledging a write that is only in memory",
             "a write with w=1 is lost when its node restarts during a partition";
-        "V11" "merged-twice" "holdfast-merge",
+        "V11" "merged-twice" "holdfast-tables",
             "at-least-once handoff without deduplication",
             "a write that several nodes hold is applied again after its value was deleted";
         "V12" "stale-siblings" "holdfast-clocks",

@@ -90,7 +90,7 @@ impl Stage {
                 .honest()
                 .map(|(_, node)| node.servent.library().files().len() as u64)
                 .sum(),
-            wanted: USUAL_RESULTS.into(),
+            target_results: USUAL_RESULTS.into(),
             matches: planned_queries.iter().map(copies).collect(),
             ways: Vec::new(),
         };
@@ -138,8 +138,8 @@ impl Stage {
         self.comparison.ways.push(Way {
             name: name.to_owned(),
             about: about.to_owned(),
-            upkeep: 0.0,
-            answers: outcomes,
+            maintenance: 0.0,
+            outcomes,
         });
     }
 
@@ -160,7 +160,7 @@ impl Stage {
         let is_routed =
             |strategy: &&mut Way| WAYS[2..].iter().any(|(_, name, _)| *name == strategy.name);
         for strategy in self.comparison.ways.iter_mut().filter(is_routed) {
-            strategy.upkeep = hourly as f64 / f64::from(workload.parameters.nodes);
+            strategy.maintenance = hourly as f64 / f64::from(workload.parameters.nodes);
         }
         self.comparison
     }

@@ -71,8 +71,8 @@ pub(crate) fn measure_strategy(workload: &Workload, planned_queries: &[PlannedQu
     Way {
         name: "Kademlia".to_owned(),
         about: ABOUT.to_owned(),
-        upkeep: all_words as f64 / f64::from(nodes) * per_announcement * ANNOUNCEMENTS_AN_HOUR,
-        answers: look_up(&mut overlay, workload, planned_queries),
+        maintenance: all_words as f64 / f64::from(nodes) * per_announcement * ANNOUNCEMENTS_AN_HOUR,
+        outcomes: look_up(&mut overlay, workload, planned_queries),
     }
 }
 

@@ -119,7 +119,7 @@ impl DrillContext<'_> {
                 let member = status.members.iter().find(|member| member.id == MISSING);
                 let is_reported = member.is_none_or(|member| {
                     (&member.address, member.matched) == (address, Some(0))
-                        && (!has_checks || member.answers == Some(false))
+                        && (!has_checks || member.is_responsive == Some(false))
                 });
                 if member.map(|member| member.role) == expected
                     && is_reported

@@ -66,9 +66,6 @@ const RECOVERY: &str = "recovery";
 
 const BUGS: &[Planted] = planted_bugs! {
     "minority" Full {
-        "MI1" "version-not-recorded" "holdfast-cluster",
-            "this project: the first lease was rejected while a member was down",
-            "the first use of a feature needs all members";
         "MI2" "own-clock-trusted" "holdfast-runtime",
             "this project: a leader that was 400 days ahead dated everything after it",
             "a leader's timestamps are not bounded by its peers' clocks";

@@ -32,7 +32,7 @@ fn all_strategies_find_files_and_optimized_ones_send_fewer_queries() {
     let maintenance: Vec<f64> = comparison
         .ways
         .iter()
-        .map(|strategy| strategy.upkeep)
+        .map(|strategy| strategy.maintenance)
         .collect();
     assert!(
         maintenance[0] == 0.0 && 0.0 < maintenance[3] && maintenance[3] < maintenance[4],

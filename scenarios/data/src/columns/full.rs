@@ -9,7 +9,7 @@ use super::{
 use holdfast_columns::api::ChangeReply;
 use holdfast_harness::{FullLane, client::TestClient, cluster, events::EventMenu};
 use holdfast_node::config::EngineConfig;
-use holdfast_sim::{full::World, plan::Action};
+use holdfast_sim::full::World;
 use holdfast_worker::machine::mismatch;
 use std::collections::BTreeMap;
 
@@ -112,14 +112,8 @@ struct Model {
     earlier: Vec<(u64, Batches)>,
 }
 
-/// Creates the table of claims, and returns whether it did. Its key is rejected during an upgrade, so only the first writer
-/// waits for it then.
-async fn create_claims(client: &mut TestClient, writer: u32) -> Option<bool> {
-    let mut events = client.world.events().into_iter();
-    if writer > 0 && events.any(|event| matches!(event.action, Action::Upgrade { .. })) {
-        return Some(false);
-    }
-
+/// Creates the table of claims.
+async fn create_claims(client: &mut TestClient) -> Option<()> {
     execute::<serde_json::Value>(client, None, CREATE_CLAIMS, None).await?;
     let keys: Rows = execute(client, None, "SELECT 0, count(*) FROM pg_constraint", None).await?;
     client.check(keys.rows != [(0, 0)], "model", || {
@@ -127,7 +121,7 @@ async fn create_claims(client: &mut TestClient, writer: u32) -> Option<bool> {
     })?;
     execute::<serde_json::Value>(client, None, "CREATE SEQUENCE IF NOT EXISTS tickets", None)
         .await?;
-    Some(true)
+    Some(())
 }
 
 /// Claims the next slot, and checks that no slot or ticket has been given out twice.
@@ -154,7 +148,7 @@ impl Model {
     /// In each step, changes the table and reads it again.
     async fn write(&mut self, client: &mut TestClient) -> Option<()> {
         execute::<serde_json::Value>(client, None, CREATE, None).await?;
-        let has_claims = create_claims(client, self.writer).await?;
+        create_claims(client).await?;
         let mut steps = client.world.steps(5..1_200);
         while let Some(rng) = steps.next().await {
             client.rng = rng;
@@ -164,7 +158,7 @@ impl Model {
                 .await?;
             if reads_earlier {
                 self.check_earlier(client).await?;
-            } else if has_claims {
+            } else {
                 claim(client).await?;
             }
         }

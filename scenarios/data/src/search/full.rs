@@ -266,7 +266,7 @@ impl Searcher {
         self.seen
     }
 
-    /// Checks that the index has the current analysis, even if it was requested during an upgrade.
+    /// Checks that the index has the current analysis.
     async fn check_analysis(&self) {
         let body = json!({"text": "🙂"});
         let response = elastic(&self.clients[0], Method::POST, "_analyze", &body).await;
@@ -304,7 +304,7 @@ impl Searcher {
         }
     }
 
-    /// Adds the fields of [`extension`], which fails until all nodes are upgraded.
+    /// Adds the fields of [`extension`].
     async fn extend(&mut self, rng: &mut SeededRng) {
         let response = elastic(
             rng.pick(&self.clients),

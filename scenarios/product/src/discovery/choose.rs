@@ -340,8 +340,8 @@ impl Chosen {
     pub(super) fn fetching(&self, timeout: Duration) -> FetchSettings {
         FetchSettings {
             blob_bytes: self.limits.blob_bytes,
-            piece_bytes: self.chunk_bytes,
-            patience: timeout,
+            chunk_bytes: self.chunk_bytes,
+            timeout: timeout,
             ..FetchSettings::default()
         }
     }

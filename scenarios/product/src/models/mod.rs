@@ -8,12 +8,13 @@ mod history;
 mod workload;
 
 use history::{History, Routes, lock};
+use holdfast_api::launch::Overrides;
 use holdfast_harness::{
     FullLane, Planted, Scenario, client::TestClient, cluster, events::EventMenu, planted_bugs,
 };
-use holdfast_models::RuntimeFactory;
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::full::World;
 use holdfast_worker::info::describe;
 use std::{
@@ -141,10 +142,11 @@ impl Scenario for Models {
 }
 
 async fn simulate(world: World) -> u64 {
-    holdfast_node_harness::start(&world, |node, config| {
-        adapt(node, config);
-        config.models.extra_runtime = Some(RuntimeFactory(cold::runtime));
-    });
+    let configure = |node: u32, config: &mut NodeConfig, hooks: &mut Hooks| {
+        holdfast_node_harness::configure(config, |engine| adapt(node, engine));
+        hooks.overrides = Overrides::default().with(cold::runtime as fn() -> _);
+    };
+    cluster::start_processes(&world, configure);
     work(world).await
 }
 

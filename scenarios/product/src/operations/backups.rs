@@ -13,7 +13,6 @@ use holdfast_sim::{
     disk::SimDisk,
     draw::{Domain, SeededRng},
     full::World,
-    plan::Action,
 };
 use http::Method;
 use serde_json::json;
@@ -66,11 +65,9 @@ impl CompletedBackup {
     }
 }
 
-/// Returns whether the run has a ledger. Runs with an upgrade have none, because old members cannot pause for a backup.
+/// Returns whether the run has a ledger.
 pub(super) fn has_ledger(world: &World) -> bool {
-    let mut events = world.events().into_iter();
     SeededRng::new(world.plan().seed, Domain::Workload, LEDGER).chance(0.5)
-        && !events.any(|event| matches!(event.action, Action::Upgrade { .. }))
 }
 
 fn client(world: &World, host: &Host) -> Client {
@@ -189,11 +186,11 @@ pub(super) async fn check_backups(
         config.node.id = 7;
         config.ledger.enabled = has_ledger(world);
         let target = Target {
-            folder: config.node.data.clone(),
+            data_dir: config.node.data.clone(),
             node: config.node.id,
             cluster: None,
             skipped_revisions: 0,
-            birth: rng.range(1, u64::MAX),
+            data_id: rng.range(1, u64::MAX),
         };
         let cut = rng.range(1, 200);
         let checked = match restore_through_cuts(
@@ -244,7 +241,7 @@ async fn restore_through_cuts(
             .expect("the checker's disk works");
         disk.cut_after(cut);
         attempt(disk).err()?;
-        Some(disk.list(&target.folder).unwrap_or_default())
+        Some(disk.list(&target.data_dir).unwrap_or_default())
     });
     let has = |expected: &str| names.iter().flatten().any(|name| name == expected);
     if names.is_none() || has("identity") {

@@ -7,7 +7,6 @@ use super::NAME;
 use holdfast_causality::Clock;
 use holdfast_clocks::Stored;
 use holdfast_clocks_state::merge::Write;
-use holdfast_journal::Entry;
 use holdfast_planted::planted;
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
@@ -16,6 +15,7 @@ use holdfast_sim::{
     steps::Steps,
     trace::Trace,
 };
+use holdfast_tables::merge::Entry;
 use holdfast_worker::{
     Outcome, Run,
     machine::StepLog,

@@ -9,8 +9,8 @@ use holdfast_clocks_state::{
     rules,
     storage::{Storage, StorageMut},
 };
-use holdfast_journal::{Entry, Pending};
-use holdfast_tables::SqlError;
+use holdfast_journal::Pending;
+use holdfast_tables::{SqlError, merge::Entry};
 use std::collections::BTreeMap;
 
 const IN_MEMORY: &str = "tables in memory do not fail";

@@ -126,7 +126,7 @@ impl DiskMachine for Journal {
         Some(Arc::new(Shared))
     }
 
-    fn damage(&self) -> Option<String> {
+    fn repairable_corruption(&self) -> Option<String> {
         self.lock().corruption_report.clone()
     }
 

@@ -94,7 +94,7 @@ impl Member {
         self.host.sleep(Duration::from_millis(1)).await;
         let extras = Extras {
             disk_machine: Some(Box::new(self.journal.clone())),
-            folder: 100 + config.settings.raft.id,
+            directory_id: 100 + config.settings.raft.id,
             ..Extras::default()
         };
         let start = ReplicaHandle::start_with(self.host.clone(), config, Kv::new(), extras);

@@ -30,7 +30,7 @@ fn restored_disk() -> SimDisk {
         term: 2,
         time: 0,
         on_disk: ON_DISK,
-        birth: 1,
+        data_id: 1,
         groups: [].into(),
     };
     let options = StoreOptions {

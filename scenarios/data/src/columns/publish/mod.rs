@@ -11,12 +11,14 @@ use crate::columns::{
     client::{Rows, execute},
 };
 use bucket::Bucket;
+use holdfast_api::launch::Overrides;
 use holdfast_columns::{api::ChangeReply, publish::FileLimits};
 use holdfast_harness::{
     FullLane, Planted, Scenario, client::TestClient, cluster, events::EventMenu, planted_bugs,
 };
 use holdfast_node::config::EngineConfig;
 use holdfast_record::worker::ScenarioInfo;
+use holdfast_runtime::{Hooks, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
@@ -127,18 +129,21 @@ fn file_limits(world: &World) -> FileLimits {
 
 async fn simulate(world: World) -> u64 {
     let keep_local = Duration::from_secs([0, 3, 12][world.plan().seed as usize % 3]);
-    let limits = file_limits(&world);
-    let configure = move |_, config: &mut EngineConfig| {
+    let adapt = move |config: &mut EngineConfig| {
         config.columns.enabled = true;
         clickhouse::listen(config);
         config.s3 = bucket::section();
         config.publish.directory = Some("s3://lake/tables".into());
         config.publish.tables = TABLES.map(str::to_owned).into();
-        config.publish.file_limits = limits;
         config.publish.interval = Duration::from_secs(1);
         config.publish.keep_local = [(TABLES[1].to_owned(), keep_local)].into();
     };
-    holdfast_node_harness::start(&world, configure);
+    let limits = file_limits(&world);
+    let configure = move |_: u32, config: &mut NodeConfig, hooks: &mut Hooks| {
+        holdfast_node_harness::configure(config, adapt);
+        hooks.overrides = Overrides::default().with(limits);
+    };
+    cluster::start_processes(&world, configure);
     let bucket = Bucket::start(&world, 0.03);
 
     let start = |number: usize| {

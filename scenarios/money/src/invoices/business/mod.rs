@@ -27,8 +27,6 @@ pub struct Business;
 const NAME: &str = "business";
 /// The seconds of a day.
 const DAY: i64 = 86_400;
-/// The data version of the last release.
-pub const RELEASED: u32 = 16;
 
 const BUGS: &[Planted] = planted_bugs! {
     "business" Full {

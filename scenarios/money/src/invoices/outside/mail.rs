@@ -25,6 +25,24 @@ fn decode(base64: &str) -> String {
     String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
 }
 
+/// Decodes an encoded word (RFC 2047).
+fn decode_word(word: &str) -> String {
+    let word = word.strip_suffix("?=").unwrap_or(word);
+    let Some((_, text)) = word.split_once("?Q?") else {
+        return decode(word.split_once("?B?").unwrap_or_default().1);
+    };
+
+    let text = text.replace('_', " ");
+    let mut chunks = text.split('=');
+    let mut bytes = Vec::from(chunks.next().unwrap_or_default());
+    for chunk in chunks {
+        let (hex, rest) = chunk.split_at(2);
+        bytes.push(u8::from_str_radix(hex, 16).expect("two hex digits"));
+        bytes.extend(rest.bytes());
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
 /// Returns the text between the first `start` and the next `end`, or an empty string.
 fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
     let found = text
@@ -48,10 +66,7 @@ fn parse(data: &str, to: Vec<String>) -> Check<Message> {
     })?;
 
     let subject = match header("Subject") {
-        encoded if encoded.starts_with("=?") => encoded
-            .split(' ')
-            .map(|word| decode(between(word, "?B?", "?=")))
-            .collect(),
+        encoded if encoded.starts_with("=?") => encoded.split(' ').map(decode_word).collect(),
         plain => plain.to_owned(),
     };
     let part = |media: &str| {

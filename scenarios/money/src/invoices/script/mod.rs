@@ -1,4 +1,4 @@
-//! Tests that need simulated clocks, data versions or external services. Each runs scripts of requests on one node
+//! Tests that need simulated clocks or external services. Each runs scripts of requests on one node
 //! without faults. Their results follow from the manual.
 //!
 //! A step is one line and the indented lines that follow it. `#` starts a comment.
@@ -13,7 +13,6 @@
 //! | `LET NAME TEXT` | Defines `$NAME` |
 //! | `REPEAT COUNT STEP` | Runs a step several times, with the number in `$n` |
 //! | `AWAIT STEP && STEP` | Repeats one or more steps until the last has its expected result |
-//! | `UPGRADE` | Upgrades the node. In a script with this step, it starts with the last release |
 //!
 //! A step must succeed, unless it ends with `=> ! KIND WORDS` for an error. After `=>` may also come JSON for
 //! [`compare`], in which `"~a&b"` stands for any value that contains both `a` and `b`. `"=name"` defines
@@ -23,8 +22,7 @@ use super::{
     SECOND, adapt,
     api::{Api, Backoff, node_seconds},
     bank_account::{IBAN, Transfer, camt, camt_entry},
-    business::RELEASED,
-    check::{Check, Violation, compare, ensure},
+    check::{Check, Violation, compare},
     model::{amounts::fixed, calendar::day_of, text},
     outside::{Outside, provider::EVENT_SECRET},
 };
@@ -45,14 +43,6 @@ const SETUP: &str = include_str!("setup.txt");
 const PROPERTY: &str = "script";
 /// The time for an awaited result.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(90);
-
-#[test]
-fn the_bank_book_takes_over_what_the_last_release_imported() {
-    run(&[
-        include_str!("before_upgrade.txt"),
-        include_str!("after_upgrade.txt"),
-    ]);
-}
 
 #[test]
 fn invalid_contradictory_and_late_stripe_events_are_resolved() {
@@ -81,9 +71,6 @@ fn run(scripts: &[&str]) {
             adapt(node, config);
             config.payouts.enabled = true;
         });
-        if script.contains("\nUPGRADE\n") {
-            world.set_data_version(0, Some(RELEASED));
-        }
         let mut interpreter = Interpreter {
             world: world.clone(),
             outside: Outside::serve(&world),
@@ -229,7 +216,6 @@ impl Interpreter {
         }
         let (step, expected) = step.split_once(" => ").unwrap_or((&step, ""));
         let error = expected.strip_prefix("! ").map(first_word);
-        let is_temporary = error.is_some_and(|(kind, _)| kind == "unavailable");
 
         let response = match first_word(step) {
             ("EVENT", arguments) => {
@@ -239,13 +225,6 @@ impl Interpreter {
                     "type": kind, "created": object["created"], "livemode": object["livemode"], "data": {"object": object},
                 });
                 api.send_event(&event, EVENT_SECRET, 0).await?
-            }
-            // `send` would retry it until it succeeds.
-            (method, arguments) if is_temporary => {
-                let response = api.attempt(&request(method, arguments)).await;
-                return ensure(response.is_none(), PROPERTY, || {
-                    format!("{step}: expected a temporary error, got {response:?}")
-                });
             }
             (method @ ("GET" | "POST" | "PUT" | "PATCH" | "DELETE"), arguments) => {
                 let call = api.with_key(request(method, arguments));
@@ -324,7 +303,6 @@ impl Interpreter {
                 let objects = &mut self.outside.state().provider.objects;
                 objects.insert(name.to_owned(), vec![parse(rest)]);
             }
-            "UPGRADE" => self.world.set_data_version(0, None),
             "CLOCK" => {
                 let mut seconds: i64 = name.parse().expect("a number of seconds");
                 if !name.starts_with(['+', '-']) {

@@ -126,7 +126,7 @@ impl User {
                 seller[name] = json!(value);
             }
         }
-        // The model has the rules of data version 20. This request waits for the end of a rolling upgrade.
+        // The model has the rules of data version 20.
         let policy = call(
             Method::PUT,
             "/billing/credit-policy",

@@ -1,10 +1,10 @@
 //! The company's bookkeeper, who bills, pays, imports statements and audits the books.
 
+mod aliases;
 mod closing;
 mod exports;
 mod restore;
 mod stripe;
-mod upgrade;
 
 use super::{
     DAY,
@@ -83,8 +83,6 @@ pub struct Bookkeeper {
     month: Month,
     /// The days that no statement with balances has covered.
     missing: BTreeSet<Day>,
-    /// Whether payouts may have booked the first day by themselves.
-    has_old_entries: bool,
     /// The credits that the bank may still reverse.
     reversible: Vec<Transfer>,
 }
@@ -132,7 +130,6 @@ impl Bookkeeper {
             days: first..=first - 1,
             month,
             missing: BTreeSet::new(),
-            has_old_entries: false,
             reversible: Vec::new(),
         }
     }
@@ -164,8 +161,7 @@ impl Bookkeeper {
             .await?;
         self.write(Method::PATCH, "/payouts/rails/sepa-instant", json!({}))
             .await?;
-        self.work_before_upgrade().await?;
-        // This waits for the end of a rolling upgrade, after which the bank book exists.
+        self.import_through_aliases().await?;
         self.write(Method::PATCH, "/bank/accounts/main", json!({}))
             .await?;
         self.set_up_exports().await?;
@@ -423,12 +419,6 @@ impl Bookkeeper {
 
         match self.api.send(&call).await? {
             Err(_) if is_truncated => self.world.mark("truncated-file-rejected"),
-            Err(problem)
-                if self.has_old_entries && problem.detail.contains("before the upgrade") =>
-            {
-                let first = *self.days.start();
-                return Box::pin(self.import(Format::Statement, first..=first)).await;
-            }
             Ok(_) if !is_truncated => {
                 let has_balances = matches!(format, Format::Statement | Format::Mt940);
                 self.missing

@@ -1,10 +1,9 @@
-//! The day before a rolling upgrade from the last release, in which invoices and payouts import statements by themselves.
-//! The bank book must later take their lines over without paying or booking any twice.
+//! A first day whose statement is imported through the routes of invoices and payouts, during a rolling upgrade. The bank
+//! book must not pay or book any of its lines twice.
 
 use super::{Bookkeeper, CUSTOMERS, THIRD_PARTY};
 use crate::invoices::{
     bank_account::{Format, Purpose, Transfer},
-    business::RELEASED,
     check::{Check, compare},
 };
 use bytes::Bytes;
@@ -13,12 +12,14 @@ use holdfast_sim::plan::Action;
 use http::Method;
 use serde_json::json;
 
+/// The version that selects the plans with this day.
+const UPGRADE_FROM: u32 = 16;
+
 impl Bookkeeper {
-    /// Bills and imports one day, if the cluster starts with the last release. Every line is one that the old rules and
-    /// the new ones match alike, because the upgrade may come at any moment.
-    pub(super) async fn work_before_upgrade(&mut self) -> Check {
+    /// Bills and imports one day, if the plan has an upgrade from [`UPGRADE_FROM`].
+    pub(super) async fn import_through_aliases(&mut self) -> Check {
         let mut events = self.world.events().into_iter();
-        if !events.any(|event| matches!(event.action, Action::Upgrade { from: RELEASED })) {
+        if !events.any(|event| matches!(event.action, Action::Upgrade { from: UPGRADE_FROM })) {
             return Ok(());
         }
 
@@ -76,8 +77,7 @@ impl Bookkeeper {
             compare("import", "a statement", &summary, &reply)?;
             summary["new"] = json!(0);
         }
-        self.has_old_entries = self.rng.chance(0.5);
-        if self.has_old_entries {
+        if self.rng.chance(0.5) {
             self.api.expect(&upload("/v1/payouts/inbox")).await?;
         }
         Ok(())
