@@ -191,7 +191,7 @@ fn truncated_or_corrupt_bodies_are_rejected() {
     let at = corrupted.len() - 6;
     corrupted[at] ^= 1;
     let error = decode("gzip", &corrupted, 512, usize::MAX).expect_err("a wrong checksum");
-    assert!(error.to_string().contains("checksum"), "{error}");
+    assert!(error.to_string().contains("CRC"), "{error}");
     let mut corrupted = zstd(&text);
     *corrupted.last_mut().expect("a checksum") ^= 1;
     assert!(decode("zstd", &corrupted, 512, usize::MAX).is_err());

@@ -406,3 +406,19 @@ fn invalid_settings_are_reported() {
         check(server(&chain, &other_key), "invalid TLS configuration");
     });
 }
+
+#[test]
+fn generated_certificate_is_valid_for_its_names() {
+    let fetch = |name: &'static str| {
+        run(|env| async move {
+            let [chain, key] =
+                tls::self_signed(&env.host, &[name, "::1"], 1).expect("a certificate");
+            let site = env
+                .serve(env.tls(&chain, &key), |_| TestResponse::ok("x"))
+                .await;
+            get(&env.trusting(config(), &chain), https(&site)).await
+        })
+    };
+    is_ok(&fetch("localhost"), b"x");
+    failed(fetch("other.test"), "tls");
+}

@@ -12,6 +12,7 @@ use holdfast_planted::planted;
 use holdfast_tables::TablesHandle;
 use std::sync::Arc;
 
+/// What the crawler declares to the node.
 pub const MANIFEST: Manifest = Manifest {
     group: Some(&GROUP),
     has_alarm: true,
@@ -21,6 +22,7 @@ pub const MANIFEST: Manifest = Manifest {
     ..Manifest::new(&SERVICE)
 };
 
+/// The crawler's Raft group.
 pub const GROUP: GroupSpec = GroupSpec {
     name: "crawl",
     title: "the crawler",

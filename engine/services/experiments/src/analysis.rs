@@ -122,7 +122,7 @@ impl ExperimentsHandle {
                     }
                 }
             };
-            let mut join = match self.backend.host.blocking(step).await {
+            let join = match self.backend.host.blocking(step).await {
                 Ok(report) => return Ok(report),
                 Err(unfinished) => unfinished,
             };

@@ -3,6 +3,7 @@
 use crate::{ExperimentsHandle, ExperimentsSection, Guard, api::SERVICE};
 use holdfast_api::launch::{Launcher, Manifest, StartContext, Step};
 
+/// What the service declares to the node.
 pub const MANIFEST: Manifest = Manifest {
     has_alarm: true,
     ..Manifest::new(&SERVICE)

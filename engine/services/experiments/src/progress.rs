@@ -79,13 +79,11 @@ impl ExperimentsHandle {
         pauses.retain(|(begin, _)| *begin < stopped);
         pauses.sort_unstable();
 
-        let mut timeline = Timeline::default();
-        timeline.ramps = raises
-            .iter()
-            .map(|raise| (raise.started, raise.traffic))
-            .collect();
-        timeline.pauses.clone_from(&pauses);
-        design.follow(timeline);
+        let ramps = raises.iter().map(|raise| (raise.started, raise.traffic));
+        design.follow(Timeline {
+            ramps: ramps.collect(),
+            pauses: pauses.clone(),
+        });
         design.plan.traffic = raises
             .last()
             .map_or(design.plan.traffic, |raise| Share(raise.traffic));

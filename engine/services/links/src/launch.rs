@@ -8,6 +8,7 @@ use holdfast_api::{
 use holdfast_host::{Host, read_file};
 use std::io;
 
+/// What the link checker declares to the node.
 pub const MANIFEST: Manifest = Manifest {
     aliases: &[holdfast_tables::OUTBOX],
     request_tasks: &["links-events", "links-report"],

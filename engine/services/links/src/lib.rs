@@ -25,17 +25,14 @@ mod stream;
 mod worker;
 
 pub use choice::{Choice, InvalidChoice};
-use command::{
-    Checked, Command, Found, FoundTarget, LinksError, MAX_REDIRECTS, MAX_STARTS, MAX_URL_BYTES,
-    NewJob, Onward, Outcome, Scope, Task,
-};
+use command::{Command, LinksError, NewJob, Outcome};
 pub use config::{LinksSection, SiteSection};
 use holdfast_links_state::packed::PackedLinks;
 use holdfast_links_state::query;
 use job::{CheckJob, InvalidJobId, JobId, JobOptions, LinkResult, Redirect, Status, Timings};
 pub use launch::MANIFEST;
 pub use replacement::Replacement;
-use service::{Links, MAX_RUNNING};
+use service::Links;
 pub use start_credentials::with_shared_credentials;
 pub use stream::{ReportError, ReportStream};
 use verdict::Verdict;

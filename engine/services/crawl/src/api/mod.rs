@@ -33,7 +33,7 @@ const DEFINITION: Routes = Routes {
     ),
     foreign: sitemaps::PUBLIC,
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 /// The scope required for reads.

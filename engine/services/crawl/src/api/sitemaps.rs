@@ -171,7 +171,7 @@ impl Typed for SitemapFile {
         read.with_errors(READ_PROBLEMS).by(serve)
     };
 
-    fn carry_out(_: RequestContext<'_>, _: FileRequest) -> HandlerFuture<'_, ()> {
+    fn handle(_: RequestContext<'_>, _: FileRequest) -> HandlerFuture<'_, ()> {
         unreachable!("`serve` handles this operation")
     }
 }

@@ -88,8 +88,11 @@ pub enum CrawlError {
 /// A batch of results.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Results {
+    /// The epoch of the worker that sends the batch.
     pub epoch: i64,
+    /// The worker's node.
     pub node: u64,
+    /// The crawler's clock, in milliseconds.
     pub clock: i64,
     /// The reports, each with its job number.
     pub reports: Vec<(i64, Report)>,
@@ -97,27 +100,41 @@ pub struct Results {
     pub archived: Vec<(i64, String, u64)>,
 }
 
+/// An event in a job.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Report {
+    /// Links were found.
     Found(Found),
+    /// A host's robots.txt was requested.
     Robots {
+        /// The host's queue.
         queue: i64,
+        /// The result.
         copy: RobotsCopy,
     },
+    /// A URL was visited.
     Visited(Box<Visited>),
     /// A queue is released, and its host must not be contacted for `pause` milliseconds.
     Left {
+        /// The queue.
         queue: i64,
+        /// The pause, in milliseconds.
         pause: i64,
     },
+    /// Something is added to the job's summary.
     Noted {
+        /// What happened.
         note: Note,
+        /// How often it happened.
         count: u64,
+        /// One case.
         example: String,
     },
     /// A host requires a longer delay than usual.
     SlowDown {
+        /// The host.
         host: String,
+        /// The delay, in milliseconds.
         pause: i64,
     },
 }
@@ -127,7 +144,9 @@ pub enum Report {
 pub enum Kind {
     /// A start URL, or the target of its redirect. These define the crawl scope.
     Root,
+    /// A page.
     Page,
+    /// A resource of a page, such as an image.
     Asset,
     /// A sitemap.
     List,
@@ -136,11 +155,13 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Returns the kind with this stored number, or else `Page`.
     pub fn of(number: usize) -> Kind {
         let all = [Kind::Root, Kind::Page, Kind::Asset, Kind::List, Kind::Guess];
         all.get(number).copied().unwrap_or(Kind::Page)
     }
 
+    /// Returns whether the URL is a list of other URLs, such as a sitemap.
     pub fn is_list(self) -> bool {
         self >= Kind::List
     }
@@ -149,17 +170,24 @@ impl Kind {
 /// Links found in one source.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Found {
+    /// The depth of the links.
     pub depth: u32,
     /// The share of PageRank that each link receives.
     pub cash: i64,
+    /// The page on which they were found.
     pub trail: Trail,
+    /// The links.
     pub links: Vec<Link>,
 }
 
+/// A link for the frontier.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Link {
+    /// The target.
     pub url: String,
+    /// The kind of the target.
     pub kind: Kind,
+    /// The family that the target counts against.
     pub family: Option<Family>,
     /// Whether a sitemap reports a recent change.
     pub is_fresh: bool,
@@ -168,14 +196,18 @@ pub struct Link {
 /// A group of URLs of which only a limited number are followed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Family {
+    /// The family's identifier.
     pub name: i64,
+    /// The number of URLs that are followed.
     pub limit: u32,
+    /// The note for those beyond the limit.
     pub note: Note,
 }
 
 /// Information about the page on which a URL was first found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trail {
+    /// The page's fingerprint.
     pub print: Option<Print>,
     /// The number of consecutive pages that resembled their predecessor.
     pub alike: u16,
@@ -186,13 +218,16 @@ pub struct Trail {
 /// The fingerprint of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Print {
+    /// The SimHash of the text.
     pub simhash: i64,
+    /// The number of words.
     pub words: u32,
     /// A hash of the page's images and link count.
     pub shape: u16,
 }
 
 impl Print {
+    /// Returns whether two pages have nearly the same text.
     pub fn has_words_of(self, other: Print) -> bool {
         let words = |print: Print| holdfast_web::soft404::Fingerprint {
             simhash: print.simhash.cast_unsigned(),
@@ -214,40 +249,55 @@ pub struct RobotsCopy {
 /// The result for one URL.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Visited {
+    /// The URL's queue.
     pub queue: i64,
+    /// The URL.
     pub url: String,
     /// The wall clock, in milliseconds.
     pub wall: i64,
     /// The URL's PageRank at the time it was distributed to its links.
     pub cash: i64,
+    /// The HTTP status, if there was a response.
     pub status: Option<u16>,
+    /// What happened.
     pub visit: Visit,
 }
 
+/// The outcome of a request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Visit {
+    /// The body was read.
     Read(Read),
+    /// The page has not changed.
     Unchanged,
+    /// The URL redirects to this one.
     Redirected(String),
+    /// robots.txt forbids the URL.
     Forbidden,
     /// A transient failure; a retry may succeed.
     Missed(String),
     /// There is no response, and a retry would not help.
     Unasked(String),
+    /// The request failed for this reason.
     Failed(String),
     /// The job's options have changed and now exclude the URL.
     Excluded,
 }
 
+/// A page that was read.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Read {
+    /// The media type.
     pub media: String,
+    /// The size of the body.
     pub bytes: u64,
     /// A hash of the visible text.
     pub content: u64,
+    /// The validators for the next request.
     pub validators: Validators,
     /// The modification time from the response header, in milliseconds.
     pub modified: Option<i64>,
+    /// The fingerprint.
     pub print: Option<Print>,
     /// Set if the page is eligible for a sitemap.
     pub facts: Option<Facts>,
@@ -256,31 +306,52 @@ pub struct Read {
 /// The validator headers for conditional requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Validators {
+    /// The `ETag` header.
     pub etag: Option<String>,
+    /// The `Last-Modified` header.
     pub last_modified: Option<String>,
 }
 
 /// A category of findings in a job's report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Note {
+    /// A link is out of scope.
     Outside,
+    /// `exclude` or `include` rules out a link.
     Excluded,
+    /// A link is beyond the maximum depth.
     TooDeep,
+    /// A link is marked `nofollow`.
     Nofollow,
+    /// A path repeats itself, or is too long.
     TrapShape,
+    /// A link leads further into an endless calendar.
     TrapCalendar,
+    /// One path has too many queries.
     TrapFilters,
+    /// A long chain of pages looks the same.
     TrapAlike,
+    /// A chain of redirects is too long.
     TrapRedirects,
+    /// A link is not a URL.
     BadLink,
+    /// A page was truncated at the size limit.
     Truncated,
+    /// A page's text may be garbled.
     Charset,
+    /// A page has broken or excessive markup.
     Markup,
+    /// A page needs JavaScript.
     Scripted,
+    /// A crawl delay was reduced to the upper bound.
     DelayCut,
+    /// A page has nearly the text of an earlier one.
     Similar,
+    /// A request failed permanently.
     Failed,
+    /// robots.txt forbids a URL.
     Forbidden,
+    /// A link was dropped, because far more URLs wait than the budget allows.
     FrontierFull,
 }
 

@@ -145,22 +145,26 @@ fn refetch(change: &Change<'_>, job: &Job, url: &str) -> Result<(), SqlError> {
 }
 
 impl Job {
+    /// Returns whether the job renders its pages.
     pub fn renders(&self) -> bool {
         self.extension
             .as_ref()
             .is_some_and(|extension| extension.renders)
     }
 
+    /// Returns whether the job only waits for its index.
     pub fn is_ending(&self) -> bool {
         self.extension
             .as_ref()
             .is_some_and(|extension| extension.is_ending)
     }
 
+    /// Returns whether the job reconciles an index with its pages.
     pub fn reconciles(&self) -> bool {
         self.extension.is_some() && self.info.options.index.is_some()
     }
 
+    /// Returns whether the index must be reconciled.
     pub fn is_index_stale(&self) -> bool {
         self.reconciles()
             && self

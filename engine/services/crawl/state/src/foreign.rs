@@ -17,66 +17,100 @@ const CRAWLS: i64 = 10_000;
 /// A change requested by a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Call {
+    /// Adds or updates URLs.
     Put(Vec<Item>),
+    /// Leases URLs.
     Take(Take),
+    /// Resumes or pauses leasing.
     SetActive(bool),
+    /// Sets the delay of queues that have none, in milliseconds.
     SetDefaultDelay(i64),
+    /// Changes a setting of a queue.
     Set {
+        /// The crawl's name.
         crawl: String,
+        /// The queue's key.
         key: String,
+        /// The new setting.
         setting: Setting,
     },
+    /// Deletes a queue with its URLs.
     DeleteQueue {
+        /// The crawl's name.
         crawl: String,
+        /// The queue's key.
         key: String,
     },
+    /// Deletes the crawl with this name.
     DeleteCrawl(String),
     /// Removes the URLs that are older than `age` from one chunk of a queue.
     Purge {
+        /// The crawl's name.
         crawl: String,
+        /// The queue's key.
         key: String,
+        /// The URL after which the chunk begins.
         after: String,
+        /// The age, in milliseconds.
         age: i64,
     },
 }
 
+/// A setting of a queue.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Setting {
+    /// The delay between requests, in milliseconds.
     Delay(i64),
+    /// The time before which no URL is leased.
     BlockedUntil(i64),
+    /// The URL budget.
     Limit(i64),
 }
 
+/// A URL of a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Item {
+    /// The crawl's name.
     pub crawl: String,
+    /// The queue's key.
     pub key: String,
+    /// The URL.
     pub url: String,
+    /// The client's metadata, encoded.
     pub metadata: Bytes,
     /// For a URL that was fetched: the time of its next visit, or 0 for none.
     pub refetch: Option<i64>,
 }
 
+/// A request to lease URLs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Take {
     /// `None` matches any.
     pub crawl: Option<String>,
+    /// The queue's key. `None` matches any.
     pub key: Option<String>,
+    /// The maximum number of queues.
     pub queues: usize,
+    /// The maximum number of URLs from each queue.
     pub urls_per_queue: usize,
+    /// The duration of the lease, in milliseconds.
     pub lease: i64,
 }
 
+/// The result of a [`Call`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ForeignReply {
+    /// The call has no result.
     Nothing,
     /// For each item, false if it was submitted as discovered but was already known.
     Put(Vec<bool>),
+    /// The leased URLs.
     Taken(Vec<Item>),
     /// The number of URLs removed and, if more remain, the last URL examined.
     Removed(u64, Option<String>),
 }
 
+/// Returns the number of the crawl with this name.
 pub fn number(reader: Reader<'_>, crawl: &str) -> Result<Option<i64>, SqlError> {
     reader.first(
         "SELECT number FROM crawl_crawls WHERE name = ?1 AND is_job = 0",
@@ -85,15 +119,18 @@ pub fn number(reader: Reader<'_>, crawl: &str) -> Result<Option<i64>, SqlError> 
     )
 }
 
+/// Returns a crawl's queue.
 pub fn queue(reader: Reader<'_>, crawl: &str, key: &str) -> Result<Option<Queue>, SqlError> {
     number(reader, crawl)?.map_or(Ok(None), |crawl| Queue::find(reader, crawl, key))
 }
 
+/// Returns the names of the crawls.
 pub fn crawls(reader: Reader<'_>) -> Result<Vec<String>, SqlError> {
     let sql = "SELECT name FROM crawl_crawls WHERE is_job = 0 AND name IS NOT NULL ORDER BY name LIMIT ?1";
     reader.all(sql, [CRAWLS], |row| row.get(0))
 }
 
+/// Returns whether URLs may be leased.
 pub fn is_active(reader: Reader<'_>) -> Result<bool, SqlError> {
     reader.one("SELECT is_active FROM crawl_state", [], |row| row.get(0))
 }

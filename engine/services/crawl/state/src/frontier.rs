@@ -6,10 +6,11 @@
 use holdfast_tables::{Change, Reader, Row, SqlError, params};
 use std::collections::BTreeMap;
 
-/// The states of a URL.
+/// The state of a URL that has not been fetched.
 pub const NEW: i64 = 0;
 pub(crate) const SCHEDULED: i64 = 1;
 pub(crate) const LEASED: i64 = 2;
+/// The state of a URL that is not fetched again.
 pub const DONE: i64 = 3;
 /// The maximum number of rows that one command removes or scans.
 pub const BATCH_ROWS: usize = 4000;
@@ -34,34 +35,53 @@ macro_rules! entries {
     };
 }
 
+/// The URLs of a crawl that share a key, usually their host.
 #[derive(Clone, Debug, Default)]
 pub struct Queue {
+    /// The row ID.
     pub id: i64,
+    /// The key.
     pub key: String,
-    /// The numbers of URLs in total, not yet done, and counted against `budget`.
+    /// The number of URLs.
     pub known: i64,
+    /// The number of URLs that are not yet done.
     pub open: i64,
+    /// The number of URLs that count against `budget`.
     pub fetched: i64,
     /// The URL budget; 0 means unlimited.
     pub budget: i64,
+    /// The delay between requests in milliseconds, if the queue has its own.
     pub delay: Option<i64>,
+    /// The time at which the delay ends.
     pub ready_at: i64,
+    /// The time until which a client has blocked the queue.
     pub blocked_until: i64,
 }
 
 /// A URL in its queue. The fields are documented in the schema.
 #[derive(Clone, Debug, Default)]
 pub struct Entry {
+    /// The URL.
     pub url: String,
+    /// The state, such as [`NEW`] or [`DONE`].
     pub state: i64,
+    /// The priority of a new URL, or else its due time. Lower values come first.
     pub rank: i64,
+    /// The time at which the URL was added.
     pub created: i64,
+    /// The stored number of its [`Kind`](crate::command::Kind).
     pub kind: u8,
+    /// The number of links from a root.
     pub depth: u32,
+    /// The PageRank that it has received.
     pub cash: i64,
+    /// The part of `cash` that has been distributed to its links.
     pub spent: i64,
+    /// The number of attempts.
     pub attempts: u32,
+    /// The row ID of its page.
     pub page: Option<i64>,
+    /// A job's encoded [`Trail`](crate::command::Trail), or a client's metadata.
     pub note: Vec<u8>,
 }
 
@@ -80,6 +100,7 @@ impl Queue {
         })
     }
 
+    /// Returns the queue with this key.
     pub fn find(reader: Reader<'_>, crawl: i64, key: &str) -> Result<Option<Queue>, SqlError> {
         reader.first(
             queues!("WHERE crawl = ?1 AND key = ?2"),
@@ -118,6 +139,7 @@ impl Queue {
         }
     }
 
+    /// Returns the entry of a URL.
     pub fn entry(&self, reader: Reader<'_>, url: &str) -> Result<Option<Entry>, SqlError> {
         reader.first(
             entries!("WHERE queue = ?1 AND url = ?2"),
@@ -219,6 +241,7 @@ impl Queue {
         Ok(())
     }
 
+    /// Removes an entry.
     pub fn remove(&mut self, change: &Change<'_>, entry: &Entry) -> Result<(), SqlError> {
         change.execute(
             "DELETE FROM crawl_urls WHERE queue = ?1 AND url = ?2",
@@ -338,6 +361,7 @@ fn discarded_crawl(reader: Reader<'_>) -> Result<Option<i64>, SqlError> {
     )
 }
 
+/// Returns whether any discarded rows remain.
 pub fn has_garbage(reader: Reader<'_>) -> Result<bool, SqlError> {
     Ok(discarded_crawl(reader)?.is_some() || !Queue::after(reader, 0, "", 1)?.is_empty())
 }

@@ -134,6 +134,7 @@ impl CrawlJob {
         }
     }
 
+    /// Adds `count` cases to the summary.
     pub fn note(&mut self, note: Note, count: u64, example: &str) {
         let (name, description) = note.words();
         let noted = self.notes.entry(name.to_owned()).or_insert_with(|| Noted {
@@ -149,19 +150,23 @@ impl CrawlJob {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Job {
+    /// The row ID.
     #[serde(skip)]
     pub number: i64,
+    /// The job as the API returns it.
     #[serde(rename = "told")]
     pub info: CrawlJob,
     /// The number of root URLs.
     pub roots: usize,
     /// The first root URL, after redirects.
     pub home: String,
-    /// The number of URLs that count against the budget, and the number of those that await a retry.
+    /// The number of URLs that count against the budget.
     pub fetched: i64,
+    /// The number of URLs that await a retry.
     pub retrying: i64,
-    /// The accumulated run time, and the epoch and clock of its last update.
+    /// The accumulated run time.
     pub ran: i64,
+    /// The epoch and the clock at which `ran` was last updated.
     pub ticked: Option<(i64, i64)>,
     /// Whether the job ended because it exhausted a budget.
     pub is_spent: bool,
@@ -171,16 +176,19 @@ pub struct Job {
     pub reopening: Option<Reopening>,
     /// Incremented whenever the sitemap may have changed.
     pub version: u64,
+    /// The state of a job that renders pages or has an index.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extension: Option<Extension>,
 }
 
+/// The progress of rescanning a resumed job's queues.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Reopening {
     /// Whether the pages are to be fetched again.
     pub refetches: bool,
-    /// The last completed queue, and the last URL processed in the next one.
+    /// The last completed queue.
     pub queue: String,
+    /// The last URL processed in the next queue.
     pub url: String,
 }
 
@@ -193,6 +201,7 @@ impl Job {
         })
     }
 
+    /// Returns the job with this ID.
     pub fn by_id(reader: Reader<'_>, id: &str) -> Result<Option<Job>, SqlError> {
         reader.first(
             "SELECT number, job FROM crawl_crawls WHERE name = ?1 AND is_job = 1",
@@ -201,11 +210,13 @@ impl Job {
         )
     }
 
+    /// Returns the job with this row ID.
     pub fn by_number(reader: Reader<'_>, number: i64) -> Result<Option<Job>, SqlError> {
         let sql = "SELECT number, job FROM crawl_crawls WHERE number = ?1 AND job IS NOT NULL";
         reader.first(sql, [number], Job::read)
     }
 
+    /// Returns the running jobs.
     pub fn running(reader: Reader<'_>) -> Result<Vec<Job>, SqlError> {
         reader.all(
             "SELECT number, job FROM crawl_crawls WHERE is_running ORDER BY number",
@@ -214,6 +225,7 @@ impl Job {
         )
     }
 
+    /// Writes the job back.
     pub fn save(&self, change: &Change<'_>) -> Result<(), SqlError> {
         let json = serde_json::to_string(self).map_err(unreadable)?;
         let sql = "UPDATE crawl_crawls SET is_running = ?2, job = ?3 WHERE number = ?1";
@@ -225,6 +237,7 @@ impl Job {
             .map(drop)
     }
 
+    /// Returns the URLs that define the scope.
     pub fn root_urls(&self, reader: Reader<'_>) -> Result<Vec<String>, SqlError> {
         reader.all(
             "SELECT url FROM crawl_roots WHERE crawl = ?1 ORDER BY url",
@@ -242,6 +255,7 @@ impl Job {
             .min(of_job as usize)
     }
 
+    /// Writes back a queue. Its new URLs count as due only while budget remains.
     pub fn save_queue(&self, change: &Change<'_>, queue: &Queue) -> Result<(), SqlError> {
         match self.remaining_budget(queue, 0) {
             0 => queue.save(change, &[SCHEDULED]),
@@ -271,6 +285,7 @@ pub fn newest(
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Extension {
+    /// Whether pages are rendered in Chromium.
     pub renders: bool,
     /// The job's `version` with which its index was last reconciled.
     pub indexed: Option<u64>,

@@ -17,6 +17,7 @@ use options::{Options, Scope};
 use page::Outcome;
 use service::Crawls;
 
+/// Encodes a column with postcard.
 pub fn encode(value: &impl serde::Serialize) -> Vec<u8> {
     postcard::to_vec(value).expect("plain data encodes")
 }
@@ -28,12 +29,14 @@ pub fn decode<T: serde::de::DeserializeOwned>(
     postcard::from_bytes(bytes).map_err(unreadable)
 }
 
+/// Wraps an error from encoding or decoding a column.
 pub fn unreadable(
     error: impl std::error::Error + Send + Sync + 'static,
 ) -> holdfast_tables::SqlError {
     holdfast_tables::SqlError::ToSqlConversionFailure(Box::new(error))
 }
 
+/// Returns a Unix time in milliseconds.
 pub fn millis(time: holdfast_host::UnixTime) -> i64 {
     (time.as_nanos() / 1_000_000) as i64
 }

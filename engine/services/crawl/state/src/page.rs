@@ -49,27 +49,42 @@ impl Outcome {
 /// The stored form of a visited URL. Times are wall-clock milliseconds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Page {
+    /// The outcome.
     pub outcome: Outcome,
+    /// The HTTP status, if there was a response.
     pub status: Option<u16>,
+    /// The detail of the outcome, such as an error.
     pub detail: Option<String>,
+    /// The media type.
     pub media: String,
+    /// The size of the body.
     pub bytes: u64,
+    /// The title.
     pub title: Option<String>,
+    /// An earlier page with nearly the same text.
     pub similar_to: Option<String>,
+    /// A hash of the visible text.
     pub content: u64,
+    /// The validators for the next request.
     pub validators: Validators,
-    /// Whether the body is in an archive. Only older members read it.
+    /// Whether the body is in an archive. It is stored, but not read.
     pub is_archived: bool,
+    /// The time of the first visit, in milliseconds.
     pub first_at: i64,
+    /// The time of the last visit.
     pub fetched_at: i64,
+    /// The modification time, if known.
     pub modified_at: Option<i64>,
+    /// The number of visits.
     pub visits: u32,
+    /// The number of visits that found a change.
     pub changes: u32,
     /// The interval until the next visit.
     pub interval: i64,
 }
 
 impl Page {
+    /// Returns the page with this row ID.
     pub fn find(reader: Reader<'_>, id: Option<i64>) -> Result<Option<Page>, SqlError> {
         let Some(id) = id else { return Ok(None) };
         reader.first("SELECT page FROM crawl_pages WHERE id = ?1", [id], |row| {

@@ -32,6 +32,7 @@ const ARCHIVE_DATES: u32 = 10_000;
 
 /// The compiled options of a job.
 pub struct Rules {
+    /// The options.
     pub options: Options,
     exclude: Vec<Regex>,
     include: Vec<Regex>,
@@ -140,6 +141,7 @@ impl Options {
 }
 
 impl Rules {
+    /// Compiles the options of a job with these root URLs.
     pub fn new(options: Options, roots: &[String]) -> Result<Rules, PatternError> {
         let root = |url: &String| {
             let url = Url::parse(url).ok()?;
@@ -183,6 +185,7 @@ impl Rules {
         }
     }
 
+    /// Returns whether a URL is within the scope of a root.
     pub fn is_in_scope(&self, url: &Url) -> bool {
         let is_within = |directory| {
             let rest = url.path().strip_prefix(directory);
@@ -261,6 +264,7 @@ impl Rules {
         )
     }
 
+    /// Returns the size limit of a page.
     pub fn page_bytes(&self) -> u64 {
         self.options
             .max_page_bytes

@@ -157,22 +157,19 @@ impl Analyse {
     }
 
     fn of_table(&self, parquet: Option<ParquetToCsv>) -> Result<Report, Failure> {
-        let mut options = TableOptions::default();
-        options.name = self
-            .path
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        options.control.clone_from(&self.table.control);
-        options.weights.clone_from(&self.table.weights);
-        options.metrics.clone_from(&self.table.metrics);
-        options.aggregation = self.table.aggregate.map(Aggregation::from);
-        options.cap.clone_from(&self.table.cap);
-        options.lower.clone_from(&self.table.lower_is_better);
-        options.segments.clone_from(&self.table.by);
-        options.delimiter = self.choices.table.delimiter;
-        options.files = self.choices.over(&Options::default())?;
+        let name = self.path.file_name().unwrap_or_default();
+        let options = TableOptions {
+            name: name.to_string_lossy().into_owned(),
+            control: self.table.control.clone(),
+            weights: self.table.weights.clone(),
+            metrics: self.table.metrics.clone(),
+            aggregation: self.table.aggregate.map(Aggregation::from),
+            cap: self.table.cap.clone(),
+            lower: self.table.lower_is_better.clone(),
+            segments: self.table.by.clone(),
+            delimiter: self.choices.table.delimiter,
+            files: self.choices.over(&Options::default())?,
+        };
 
         let bytes = read_whole(open(&self.path, parquet)?, &self.path)?;
         let text = holdfast_tabular::read(

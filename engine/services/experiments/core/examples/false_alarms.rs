@@ -19,7 +19,7 @@ fn main() -> ExitCode {
     };
     let mut is_any_over = false;
     for (case, seed) in cases {
-        let rate = f64::from(case.false_alarms(seed, experiments, None)) / f64::from(experiments);
+        let rate = f64::from(case.false_alarms(seed, experiments)) / f64::from(experiments);
         let is_over = rate > 1.1 * case.promise;
         is_any_over |= is_over;
         let name = case.name;

@@ -30,7 +30,7 @@ const DEFINITION: Routes = Routes {
     about: "A/B tests and factorial experiments: plans, exposures, events and reports.",
     paths: &joined::<{ uploads::PATHS.len() + TYPED.len() }>(uploads::PATHS, TYPED),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const TYPED: &[Path] = typed_paths!("experiments":

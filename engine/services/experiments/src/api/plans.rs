@@ -4,7 +4,7 @@ use super::{READ_PROBLEMS, READS, WRITE_PROBLEMS, WRITES, experiments_handle};
 use crate::{
     Experiment, Experiments, FlagChange, FlagRule, Refresh, State,
     apply::{Command, Order},
-    lookup, ramps,
+    lookup,
     record::{Allocation, Record},
     rules::Enrolment,
 };
@@ -331,7 +331,7 @@ async fn stop(
     context: RequestContext<'_>,
     StopRequest { id, reason }: StopRequest,
 ) -> Result<TypedResponse<Experiment>, Problem> {
-    let design = lookup::started(context.backend, &id).await?.design(None)?;
+    let design = lookup::started(context.backend, &id).await?.design()?;
     let actor = context.identity.actor.to_string();
     let reason = reason.unwrap_or_else(|| "manual stop".to_owned());
     if reason.len() > MAX_REASON_BYTES {
@@ -378,7 +378,7 @@ async fn ship_on_rules(
 ) -> HandlerResult<Experiment> {
     let handle = experiments_handle(context.parts);
     let record = lookup::started(context.backend, &id).await?;
-    let design = record.design(None)?;
+    let design = record.design()?;
 
     let mut flags = giving(&context, &design, &format!("ships {variant}"), Vec::new())?;
     let named = handle.named_rules(&design, replaces.as_deref()).await?;

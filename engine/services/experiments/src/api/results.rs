@@ -144,7 +144,7 @@ async fn report(handle: &crate::ExperimentsHandle, id: &str) -> Result<Report, P
         .analyse(handle.progress(&record).await?.design, record.stopped)
         .await?;
     if record.stopped.is_none() || record.shipped.is_some() {
-        let design = record.design(None)?;
+        let design = record.design()?;
         let flags = handle.flags;
         let off = handle.backend.read_tables(Consistency::Stale, move |tables| {
             let mut off = Vec::new();

@@ -105,7 +105,7 @@ fn summary(rollout: &Rollout) -> String {
 
 async fn view(context: &RequestContext<'_>, record: Record) -> Result<Rollout, Problem> {
     let handle = experiments_handle(context.parts);
-    let design = record.design(None)?;
+    let design = record.design()?;
     let progress = handle.progress(&record).await?;
     let phase = |(start, traffic), author| Phase {
         start: format_time(start),

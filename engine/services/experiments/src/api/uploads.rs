@@ -254,7 +254,7 @@ async fn exposures(mut call: Call<'_>) -> Result<Response<ReplyBody>, Problem> {
             {
                 Err(problem)
             }
-            record => Ok(record?.design(None)?),
+            record => Ok(record?.design()?),
         };
         designs.insert(id, design);
     }

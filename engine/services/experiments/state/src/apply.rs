@@ -102,37 +102,55 @@ pub struct Experiments {
     pub flags: &'static dyn FlagTables,
 }
 
+/// A change to one experiment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
+    /// The experiment ID.
     pub id: String,
+    /// The change.
     pub order: Order,
 }
 
+/// A change to an experiment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Order {
+    /// Saves the plan.
     Put {
+        /// The plan, as JSON.
         plan: String,
+        /// The actor who saves it.
         author: String,
     },
+    /// Deletes the experiment.
     Delete,
     /// Starts the experiment, if its plan is unchanged.
     Start {
+        /// The plan that the handler has read.
         plan: String,
+        /// The slots to reserve.
         allocation: Allocation,
+        /// The change to its flags.
         flags: Option<FlagChange>,
     },
     /// Stops the experiment. One that is already stopped changes only if a user ships a variant.
     Stop {
+        /// The reason for stopping.
         reason: String,
+        /// The variant that all users receive.
         shipped: Option<String>,
+        /// Whether the node stops it, and not a user.
         is_automatic: bool,
+        /// The change to its flags.
         flags: Option<FlagChange>,
     },
 }
 
+/// The reason why a command is rejected.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ExperimentsError {
+    /// The experiment does not exist. Holds the message.
     NotFound(String),
+    /// The command conflicts with the current state. Holds the message.
     Conflict(String),
 }
 

@@ -22,20 +22,28 @@ pub struct Ramps {
 /// A raise of an experiment's traffic.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Raise {
+    /// The experiment ID.
     pub id: String,
+    /// The new fraction of units that are enrolled.
     pub traffic: f64,
+    /// The number of slots that it needs.
     pub slots: u32,
+    /// The actor who raises the traffic.
     pub author: String,
     /// The plan with the new traffic.
     pub plan: String,
+    /// The change to its flags.
     pub flags: Option<FlagChange>,
 }
 
 /// A raise that has taken effect.
 #[derive(Clone, Debug)]
 pub struct Raised {
+    /// The new fraction of units that are enrolled.
     pub traffic: f64,
+    /// The time of the change.
     pub started: i64,
+    /// The actor who raised the traffic.
     pub author: String,
 }
 

@@ -46,25 +46,39 @@ pub struct Experiment {
     pub plan: Plan,
 }
 
+/// The stored form of an experiment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
+    /// The experiment ID.
     pub id: String,
+    /// The plan, as JSON.
     pub plan: String,
+    /// The actor who saved the plan.
     pub author: String,
+    /// The start time, in microseconds since the Unix epoch.
     pub started: Option<i64>,
+    /// The time at which it stopped.
     pub stopped: Option<i64>,
+    /// Its slots.
     pub allocation: Allocation,
+    /// The reason why it stopped.
     pub reason: Option<String>,
+    /// The variant that all users receive.
     pub shipped: Option<String>,
 }
 
 /// A running experiment's allocation of the layer and holdout that it shares with others.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Allocation {
+    /// The layer.
     pub layer: Option<String>,
+    /// The first slot.
     pub first_slot: u32,
+    /// The number of slots.
     pub slots: u32,
+    /// The attribute by which units are assigned.
     pub drawn_by: Option<String>,
+    /// The name and the share of the holdout.
     pub holdout: Option<(String, f64)>,
 }
 
@@ -115,10 +129,12 @@ impl Record {
         })
     }
 
+    /// Returns the experiment with this ID.
     pub fn find(tables: Reader<'_>, id: &str) -> Result<Option<Record>, SqlError> {
         tables.first(select!("WHERE id = ?1"), params![id], Record::read)
     }
 
+    /// Returns up to `limit` experiments whose IDs follow `after`.
     pub fn page(tables: Reader<'_>, after: &str, limit: usize) -> Result<Vec<Record>, SqlError> {
         tables.all(
             select!("WHERE id > ?1 ORDER BY id LIMIT ?2"),
@@ -127,6 +143,7 @@ impl Record {
         )
     }
 
+    /// Returns the running experiments.
     pub fn running(tables: Reader<'_>) -> Result<Vec<Record>, SqlError> {
         tables.all(
             select!("WHERE started_at IS NOT NULL AND stopped_at IS NULL ORDER BY id"),
@@ -146,8 +163,9 @@ impl Record {
         Ok(design)
     }
 
+    /// Returns the experiment as the API shows it.
     pub fn view(self) -> Result<Experiment, UnreadablePlan> {
-        let design = self.design(None)?;
+        let design = self.design()?;
         Ok(Experiment {
             state: match (self.started, self.stopped) {
                 (None, _) => State::Draft,
@@ -166,10 +184,12 @@ impl Record {
     }
 }
 
+/// Returns the message for an experiment that does not exist.
 pub fn unknown(id: &str) -> String {
     format!("experiment `{id}` not found: create it with `engine experiments apply PLAN`")
 }
 
+/// Returns the message for an experiment that has not started.
 pub fn unstarted(id: &str) -> String {
     format!(
         "experiment `{id}` is a draft: run `engine experiments start {id}` to freeze its plan and start it"
@@ -206,6 +226,7 @@ impl Allocation {
         self.layer.is_some() && self.layer == other.layer
     }
 
+    /// Returns whether two allocations share a slot.
     pub fn overlaps(&self, other: &Allocation) -> bool {
         self.shares_layer(other)
             && self.first_slot < other.first_slot + other.slots

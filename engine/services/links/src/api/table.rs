@@ -70,7 +70,7 @@ const DEFINITION: Routes = Routes {
             .coupled(&[holdfast_tables::OUTBOX, "links"])
     }),
     page: Some(include_str!("../console.js")),
-    ..Service::BARE
+    ..Routes::BARE
 };
 
 const JOB: Parameter = Parameter {

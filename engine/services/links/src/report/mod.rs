@@ -30,6 +30,7 @@ pub use totals::Totals;
 pub use words::{Severity, meaning, severity, title};
 
 use crate::{CheckJob, LinkResult};
+use holdfast_links_state::compare::{Change, Comparison};
 
 /// Options and additional data for a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

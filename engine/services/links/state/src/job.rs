@@ -1,3 +1,5 @@
+//! Check jobs, their options and their results.
+
 use crate::{Verdict, time, userinfo};
 use holdfast_web::LinkKind;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};

@@ -1,3 +1,5 @@
+//! Applies the commands to the tables.
+
 use crate::{
     CheckJob, JobId, Status,
     command::{
@@ -49,11 +51,11 @@ impl TableService for Links {
         command: Command,
     ) -> Result<Outcome, ApplyError<LinksError>> {
         match command {
-            Command::Create(new) => create(self, change, &new),
-            Command::Cancel { id, version } => cancel(self, change, id, version),
-            Command::Resume { id, version } => resume(self, change, id, version),
+            Command::Create(new) => create(change, &new),
+            Command::Cancel { id, version } => cancel(change, id, version),
+            Command::Resume { id, version } => resume(change, id, version),
             Command::Delete { id, version } => delete(change, id, version),
-            Command::Tick => Ok(Outcome::Begun(begin_due(self, change)?)),
+            Command::Tick => Ok(Outcome::Begun(begin_due(change)?)),
             Command::Sweep => Ok(Outcome::Swept(sweep(change)?)),
         }
     }
@@ -81,7 +83,7 @@ impl TableService for Links {
             // Written by a newer version. The outbox row is gone, so the job must not wait for it.
             return self.on_dead_letter(change, effect, "the result cannot be read");
         };
-        take_in(self, change, &task, checked)
+        take_in(change, &task, checked)
     }
 
     fn on_dead_letter(
@@ -97,16 +99,11 @@ impl TableService for Links {
             attempts: effect.attempts + 1,
             ..Checked::unasked("given_up", reason)
         };
-        take_in(self, change, &task, checked)
+        take_in(change, &task, checked)
     }
 }
 
-fn take_in(
-    links: &Links,
-    change: &mut Change<'_>,
-    task: &Task,
-    checked: Checked,
-) -> Result<(), SqlError> {
+fn take_in(change: &mut Change<'_>, task: &Task, checked: Checked) -> Result<(), SqlError> {
     let Some(job) = query::by_number(**change, task.job)? else {
         return Ok(());
     };
@@ -122,13 +119,13 @@ fn take_in(
     }
     let has_ended = intake.finish()?;
     if has_ended {
-        end(links, change, task.job)?;
+        end(change, task.job)?;
     }
     Ok(())
 }
 
 /// Ends a job once every target has a verdict.
-fn end(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlError> {
+fn end(change: &mut Change<'_>, number: i64) -> Result<(), SqlError> {
     let job = query::by_number(**change, number)?.expect("it has just been changed");
     let failure = (job.pages == 0).then_some("none of the start pages could be read");
     let status = match failure {
@@ -142,7 +139,7 @@ fn end(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlErr
         params![number, status.name(), now, failure],
     )?;
     forget_scaffolding(change, number)?;
-    begin_due(links, change)?;
+    begin_due(change)?;
     Ok(())
 }
 
@@ -221,11 +218,7 @@ fn check_options(new: &NewJob) -> Result<(), ApplyError<LinksError>> {
     }
 }
 
-fn create(
-    links: &Links,
-    change: &mut Change<'_>,
-    new: &NewJob,
-) -> Result<Outcome, ApplyError<LinksError>> {
+fn create(change: &mut Change<'_>, new: &NewJob) -> Result<Outcome, ApplyError<LinksError>> {
     let starts = starts(new)?;
     check_options(new)?;
     let now = change.time().as_nanos();
@@ -244,7 +237,7 @@ fn create(
     }
     let starts: Vec<String> = starts.into_iter().map(String::from).collect();
     let number = insert(change, &starts, new, now)?;
-    begin_due(links, change)?;
+    begin_due(change)?;
     job_outcome(change, number)
 }
 
@@ -283,7 +276,7 @@ fn insert(
 }
 
 /// Starts due jobs, up to the limit of running jobs. Returns the number started.
-fn begin_due(links: &Links, change: &mut Change<'_>) -> Result<u32, SqlError> {
+fn begin_due(change: &mut Change<'_>) -> Result<u32, SqlError> {
     let mut begun = 0;
     loop {
         let running: i64 = change.one(
@@ -302,12 +295,12 @@ fn begin_due(links: &Links, change: &mut Change<'_>) -> Result<u32, SqlError> {
             |row| row.get(0),
         )?;
         let Some(number) = due else { return Ok(begun) };
-        begin(links, change, number)?;
+        begin(change, number)?;
         begun += 1;
     }
 }
 
-fn begin(links: &Links, change: &mut Change<'_>, number: i64) -> Result<(), SqlError> {
+fn begin(change: &mut Change<'_>, number: i64) -> Result<(), SqlError> {
     let now = change.time().as_nanos();
     change.execute(
         "UPDATE links_jobs SET status = 'running', started_at = ?2, version = version + 1,
@@ -356,7 +349,6 @@ fn job_outcome(change: &Change<'_>, number: i64) -> Result<Outcome, ApplyError<L
 }
 
 fn cancel(
-    links: &Links,
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
@@ -381,12 +373,11 @@ fn cancel(
          WHERE number = ?1",
         params![number, change.time().as_nanos().cast_signed()],
     )?;
-    begin_due(links, change)?;
+    begin_due(change)?;
     job_outcome(change, number)
 }
 
 fn resume(
-    links: &Links,
     change: &mut Change<'_>,
     id: JobId,
     version: Option<u64>,
@@ -423,7 +414,7 @@ fn resume(
         }
     })?;
     if intake.finish()? {
-        end(links, change, number)?;
+        end(change, number)?;
     }
     job_outcome(change, number)
 }

@@ -1,3 +1,5 @@
+//! The verdict on a link.
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

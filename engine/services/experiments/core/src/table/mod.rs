@@ -10,10 +10,10 @@ mod values;
 use crate::{
     Design, Exposed, Horizon, Join, Report,
     design::{Fold, Measure},
-    rollout::Source,
     format::percent,
     plan::Direction,
     report::Decision,
+    rollout::Source,
     text::capping,
 };
 use error::{RowError, TableError};

@@ -69,8 +69,10 @@ fn a_changing_split_neither_fakes_nor_hides_an_effect() {
 #[test]
 fn a_pause_is_shown_with_the_units_that_it_affects() {
     let mut design = design(&json!({}));
-    let mut timeline = Timeline::default();
-    timeline.pauses = vec![(2 * HOUR, Some(3 * HOUR)), (2 * DAY, None)];
+    let timeline = Timeline {
+        pauses: vec![(2 * HOUR, Some(3 * HOUR)), (2 * DAY, None)],
+        ..Timeline::default()
+    };
     design.follow(timeline);
     let report = Data::default()
         .with("control", 30, &[1.0])

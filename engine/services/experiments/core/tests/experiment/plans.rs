@@ -59,7 +59,8 @@ fn yaml_and_json_give_the_same_plan() {
 fn assert_rejected(changes: &Value, words: &str) {
     let reason = Design::read(&plan(changes).to_string())
         .map(|_| changes)
-        .unwrap_err();
+        .unwrap_err()
+        .to_string();
     assert!(reason.contains(words), "{changes}: {reason}");
 }
 

@@ -101,8 +101,10 @@ fn the_rows_of_a_unit_are_combined_as_requested() {
         (Aggregation::Max, 8.0),
         (Aggregation::First, 4.0),
     ] {
-        let mut options = TableOptions::default();
-        options.aggregation = Some(aggregation);
+        let options = TableOptions {
+            aggregation: Some(aggregation),
+            ..TableOptions::default()
+        };
         assert_eq!(
             means(&analyse_table(table, &options).unwrap()),
             [expected, 2.0]
@@ -145,8 +147,10 @@ fn a_column_that_determines_the_variant_may_be_the_unit() {
         );
     }
 
-    let mut options = TableOptions::default();
-    options.metrics = vec!["sales".to_owned()];
+    let mut options = TableOptions {
+        metrics: vec!["sales".to_owned()],
+        ..TableOptions::default()
+    };
     let report = analyse_table(&stores("user,store,region,group,sales"), &options).unwrap();
     assert!(report.decision == Decision::Inconclusive && report.next.contains("`store`"));
 
