@@ -1,8 +1,9 @@
 //! Invoicing, from draft to payment.
 //!
-//! [`Invoices`](holdfast_invoices_state::apply::Invoices) is a service built on the replicated tables. A single command changes an invoice, assigns its number,
-//! records the event, and writes the resulting *tasks*: a ledger entry, emails, webhook calls, a charge. The leader's
-//! [`Worker`] runs tasks through the outbox at least once, with ids that make them idempotent.
+//! [`Invoices`](holdfast_invoices_state::apply::Invoices) is a service built on the replicated tables. A single command
+//! changes an invoice, assigns its number, records the event, and writes the resulting *tasks*: a ledger entry, emails,
+//! webhook calls, a charge. The leader's [`Worker`] runs tasks through the outbox at least once, with ids that make
+//! them idempotent.
 //!
 //! [`api`] has the client operations. Arithmetic and file formats are in the `holdfast-invoice` crate.
 

@@ -1,7 +1,7 @@
 //! A replicated double-entry ledger, compatible with TigerBeetle clients.
 //!
-//! - [`Books`](holdfast_ledger_books::Books) is the on-disk state machine of the ledger's own Raft group. A request is one log entry, however many
-//!   transfers it contains.
+//! - [`Books`](holdfast_ledger_books::Books) is the on-disk state machine of the ledger's own Raft group. A request is
+//!   one log entry, however many transfers it contains.
 //! - [`api`] has the HTTP operations, which access the ledger through a [`LedgerHandle`].
 //! - [`TigerBeetleServer`] implements TigerBeetle's client protocol. Clients see the same ledger on every node.
 //! - [`Client`] is a client for that protocol.

@@ -1,8 +1,9 @@
 //! Payouts that are sent exactly once, despite failures.
 //!
-//! [`Payouts`](holdfast_payouts_state::apply::Payouts) is a table service. A payout has one or more *attempts*, each on one *rail*. An attempt is reserved in
-//! the ledger, put into a *file*, and handed to the bank. Bank responses are parsed into *facts*, which may arrive in
-//! any order and any number of times. The [`Worker`] performs all side effects outside the tables.
+//! [`Payouts`](holdfast_payouts_state::apply::Payouts) is a table service. A payout has one or more *attempts*, each on
+//! one *rail*. An attempt is reserved in the ledger, put into a *file*, and handed to the bank. Bank responses are
+//! parsed into *facts*, which may arrive in any order and any number of times. The [`Worker`] performs all side effects
+//! outside the tables.
 //!
 //! [`api`] contains the client operations. Formats and calendars are in the crates `holdfast-nacha`,
 //! `holdfast-iso20022` and `holdfast-banking`.

@@ -56,7 +56,7 @@ fn each_term_of_a_supplement_is_at_its_path() {
     basis.currency = currency("CHF");
     let mut document = document(basis);
     document.totals.tax = 1_900;
-    let mut supplement = Supplement {
+    let supplement = Supplement {
         exchange: Some((Currency::EUR, number("1.05"))),
         seller_peppol_id: Some("9930:DE123456789".to_owned()),
         buyer_peppol_id: Some("9957:FR32123456789".to_owned()),

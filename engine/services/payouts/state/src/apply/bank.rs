@@ -15,7 +15,7 @@ use holdfast_bank_state::{
     participant::{Context, KnownAccount, Match, Offer, OldBooking, Participant, Verdict},
 };
 use holdfast_planted::planted;
-use holdfast_statement::{self, Format};
+use holdfast_statement::Format;
 use holdfast_tables::{
     Change, Reader, SqlError, TableService,
     rejection::{Applied, conflict},
