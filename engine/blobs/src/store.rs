@@ -249,7 +249,8 @@ impl BlobStore {
     /// Records the checksums of a blob that has been verified against its ID.
     pub(crate) fn note_checksums(&mut self, id: BlobId, checksums: Checksums) {
         if let Some(entry) = self.blobs.get_mut(&id) {
-            (entry.is_checked, entry.checksums) = (true, Some(Arc::new(checksums)));
+            entry.is_checked = true;
+            entry.checksums = Some(Arc::new(checksums));
         }
     }
 

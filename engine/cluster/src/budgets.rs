@@ -20,10 +20,10 @@ pub async fn capacity(host: &Host, config: &Config) -> Capacity {
         Some(free + if is_large { 0 } else { size_of(disk, &data) })
     };
 
-    let mut capacity = Capacity::default();
-    capacity.memory_bytes = config.limits.memory_bytes;
-    capacity.disk_bytes = host.blocking(measure).await;
-    capacity
+    Capacity {
+        memory_bytes: config.limits.memory_bytes,
+        disk_bytes: host.blocking(measure).await,
+    }
 }
 
 /// Returns a host that has the node's budgets.

@@ -340,7 +340,8 @@ impl Credentials {
                 (TlsContext::Peers(newer), _, Some(network)) => network.renew(newer),
                 _ => unreachable!("every known port has TLS"),
             }
-            (known.texts, known.source) = (texts, source);
+            known.texts = texts;
+            known.source = source;
             let expires = expiry(&known.texts).map(rfc3339);
             tracing::info!(port, expires, "new certificates or keys are in use");
             Ok(())

@@ -193,10 +193,10 @@ impl DiskStart {
             match self.fetch(starter, &file).await {
                 Fetched::There => tracing::warn!(
                     file,
-                    why = reason,
+                    reason,
                     "replaced a corrupt file with another member's copy"
                 ),
-                _ if can_refill(starter, name).await? => {
+                Fetched::Nowhere | Fetched::Unknown if can_refill(starter, name).await? => {
                     return Err(StartFailure::Corrupt(problem));
                 }
                 Fetched::Nowhere => {

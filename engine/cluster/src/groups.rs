@@ -259,18 +259,23 @@ impl Groups {
         let corruptions = self.corruptions();
         required.into_keys().find_map(|name| {
             let status = known.iter().find(|(known, _)| *known == name);
-            let reason = match status {
-                _ if corruptions.contains_key(&name) && cluster.members.len() < 2 => return None,
-                _ if corruptions.contains_key(&name) => {
-                    "is corrupt: see `engine status` for details"
+            if corruptions.contains_key(&name) && cluster.members.len() < 2 {
+                return None;
+            }
+            let reason = if corruptions.contains_key(&name) {
+                "is corrupt: see `engine status` for details"
+            } else {
+                match status {
+                    None => "is starting",
+                    Some((_, status)) if status.waiting.is_some() => {
+                        "has no data yet and is waiting to receive it from the other members"
+                    }
+                    Some((_, status)) if status.leader.is_none() => "has no leader",
+                    Some((_, status)) if !has_vote(status) => {
+                        "does not count this node as a voter yet"
+                    }
+                    Some(_) => return None,
                 }
-                None => "is starting",
-                Some((_, status)) if status.waiting.is_some() => {
-                    "has no data yet and is waiting to receive it from the other members"
-                }
-                Some((_, status)) if status.leader.is_none() => "has no leader",
-                Some((_, status)) if !has_vote(status) => "does not count this node as a voter yet",
-                Some(_) => return None,
             };
             Some(format!("the group `{name}` on this node {reason}"))
         })

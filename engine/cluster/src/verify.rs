@@ -121,13 +121,14 @@ fn verify_parts(
             verify_replica(disk, &directory, options.clone(), &()),
         );
         let files = directory.join(spec.files);
-        match spec.kind {
-            _ if names(disk, &files)?.is_empty() => {}
-            StateKind::Tables => {
-                report.add_database(disk, &part, &files.join(format!("{}.db", spec.name)))
-            }
-            StateKind::Segments => {
-                report.add(&part, verify_store(disk, &files, identity.cluster_number()))
+        if !names(disk, &files)?.is_empty() {
+            match spec.kind {
+                StateKind::Tables => {
+                    report.add_database(disk, &part, &files.join(format!("{}.db", spec.name)))
+                }
+                StateKind::Segments => {
+                    report.add(&part, verify_store(disk, &files, identity.cluster_number()))
+                }
             }
         }
     }

@@ -11,7 +11,7 @@ use holdfast_host::{Host, Owner, Supervisor};
 /// raises the alarm `service-stopped`.
 pub fn supervised(host: &Host, catalog: &Catalog) -> Host {
     let manifests = catalog.manifests;
-    Supervisor::attach_with(host, move |task| owner(manifests, task))
+    Supervisor::attach(host, move |task| owner(manifests, task))
 }
 
 /// Returns the owner of a task: the service named by the task's first word. All other tasks belong to consensus or to

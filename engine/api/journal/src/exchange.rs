@@ -203,7 +203,8 @@ impl Journal {
         for fragment in fragments {
             let (sequence, bytes) = partials.entry(actor).or_default();
             if *sequence != fragment.part.sequence {
-                (*sequence, *bytes) = (fragment.part.sequence, Vec::new());
+                *sequence = fragment.part.sequence;
+                *bytes = Vec::new();
             }
             // The fragment is a duplicate, or follows a lost one. The next status makes this node pull again.
             if bytes.len() != fragment.start {

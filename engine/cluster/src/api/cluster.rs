@@ -187,13 +187,14 @@ fn reply(status: &Status) -> ClusterReply {
         leader: status.leader,
         changing: status.is_changing,
         members: members.collect(),
-        waiting: match &status.waiting {
-            _ if status.is_outside => Some("it was removed from the cluster".to_owned()),
-            Some(waiting) => Some(explain(waiting)),
-            None if status.leader.is_none() => {
-                Some("no leader: election in progress or no quorum".to_owned())
-            }
-            None => None,
+        waiting: if status.is_outside {
+            Some("it was removed from the cluster".to_owned())
+        } else if let Some(waiting) = &status.waiting {
+            Some(explain(waiting))
+        } else if status.leader.is_none() {
+            Some("no leader: election in progress or no quorum".to_owned())
+        } else {
+            None
         },
     }
 }

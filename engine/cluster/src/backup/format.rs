@@ -120,7 +120,8 @@ impl Decoder {
             (PART | DATA, END) => Frame::End,
             _ => return Err(self.corrupt("a frame is out of order")),
         };
-        (self.checksum, self.last) = (checksum, kind);
+        self.checksum = checksum;
+        self.last = kind;
         self.at += end as u64 + 4;
         Ok(Some(frame))
     }
@@ -131,10 +132,12 @@ impl Decoder {
     /// If the end frame is missing.
     pub fn finish(&self) -> Result<u64, BackupError> {
         let bytes = self.at + self.buffer.len() as u64;
-        match self.last {
-            END => Ok(bytes),
-            _ if bytes == 0 => Err(BackupError::NoBackup(": the file is empty")),
-            _ => Err(BackupError::CutShort(bytes)),
+        if self.last == END {
+            Ok(bytes)
+        } else if bytes == 0 {
+            Err(BackupError::NoBackup(": the file is empty"))
+        } else {
+            Err(BackupError::CutShort(bytes))
         }
     }
 

@@ -139,7 +139,7 @@ mod tests {
     const CATALOG: Catalog = Catalog {
         services: &[],
         manifests: &[],
-        tables: |_| holdfast_tables::Services::default(),
+        tables: holdfast_tables::Services::default,
     };
 
     fn position(time: u64) -> GroupPosition {

@@ -256,7 +256,7 @@ fn notify_services(
         witness: None,
     };
     let now = holdfast_api::parse_rfc3339(&head.taken_at).unwrap_or(UnixTime::from_nanos(0));
-    let services = (catalog.tables)(&Default::default());
+    let services = (catalog.tables)();
     let mut tables = Tables::open(disk, now, services, options, ChaCha8Rng::seed_from_u64(0))?;
     tables.restored(disk, now)?;
     if let Some(reset) = reset {
@@ -306,22 +306,22 @@ fn copy_parts(
         let is_journal = name
             .strip_prefix(JOURNAL)
             .is_some_and(|service| catalog.writes_without_quorum(service));
-        let (directory, file) = match (&name[..], group, blob) {
-            (KEYS, ..) => {
-                let files = state_directory(&replica_of(&target.data_dir));
-                let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
-                return Ok(store.read_with_files(reader, &files, 0)?);
-            }
-            (TABLES, ..) => (replica_of(&target.data_dir), STAGING_FILE.to_owned()),
-            (_, Some(_), _) => (target.data_dir.join(&name), STAGING_FILE.to_owned()),
-            _ if is_journal => (target.data_dir.join(&name), RESTORED_WRITES.to_owned()),
-            (_, _, Some(id)) => (target.data_dir.join(BLOB), id.to_string()),
-            _ => {
-                return Err(reader
-                    .decoder
-                    .corrupt(format!("unexpected part `{name}`"))
-                    .into());
-            }
+        if name == KEYS {
+            let files = state_directory(&replica_of(&target.data_dir));
+            let store = Kv::new().with_memory(DEFAULT_MEMORY_BYTES);
+            return Ok(store.read_with_files(reader, &files, 0)?);
+        }
+        let (directory, file) = if name == TABLES {
+            (replica_of(&target.data_dir), STAGING_FILE.to_owned())
+        } else if group.is_some() {
+            (target.data_dir.join(&name), STAGING_FILE.to_owned())
+        } else if is_journal {
+            (target.data_dir.join(&name), RESTORED_WRITES.to_owned())
+        } else if let Some(id) = blob {
+            (target.data_dir.join(BLOB), id.to_string())
+        } else {
+            let error = reader.decoder.corrupt(format!("unexpected part `{name}`"));
+            return Err(error.into());
         };
         reader.disk.create_dir(&directory)?;
         let file = reader

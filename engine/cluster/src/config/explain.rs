@@ -1,6 +1,6 @@
 //! Error messages for configuration files, with the location of the error.
 
-use super::ConfigError;
+use holdfast_api::ConfigError;
 use std::path::Path;
 
 /// Adds the file, line and key to a TOML parser error, and suggests the key that was probably intended.
@@ -54,29 +54,26 @@ fn common_mistake(line: &str) -> Option<&'static str> {
         return None;
     }
     let value = line.split_once('=').map(|(_, value)| value.trim());
-    Some(match value {
-        _ if line.contains(['“', '”', '„', '‘', '’', '«', '»']) => {
-            "the line has curly quotes, as inserted by word processors and chat programs. Use straight quotes: \""
-        }
-        _ if line.contains('\u{a0}') => {
-            "the line has a no-break space, as found in text copied from web pages. Use an ordinary space"
-        }
-        _ if line.starts_with('[') && line.trim_matches(['[', ']', ' ']).is_empty() => {
-            "a section needs a name between its brackets, such as [node]"
-        }
-        _ if line.starts_with("//") || line.starts_with(';') => "a comment begins with #",
-        Some(value) if value.starts_with('"') && value.contains('\\') => {
-            "a backslash in double quotes begins an escape sequence. Put the string in single quotes"
-        }
-        Some("") => "the value is missing",
-        Some(value) if !value.contains(['"', '\'', '[', '{']) => {
-            "strings, paths, addresses, sizes and durations need quotes, such as \"10s\"; true and false must be lower case"
-        }
-        None if line.contains(':') && !line.contains(['"', '[']) => {
-            "the file must be TOML, not YAML: write [section] on its own line, and key = \"value\" below it"
-        }
-        _ => return None,
-    })
+    let hint = if line.contains(['“', '”', '„', '‘', '’', '«', '»']) {
+        "the line has curly quotes, as inserted by word processors and chat programs. Use straight quotes: \""
+    } else if line.contains('\u{a0}') {
+        "the line has a no-break space, as found in text copied from web pages. Use an ordinary space"
+    } else if line.starts_with('[') && line.trim_matches(['[', ']', ' ']).is_empty() {
+        "a section needs a name between its brackets, such as [node]"
+    } else if line.starts_with("//") || line.starts_with(';') {
+        "a comment begins with #"
+    } else if value.is_some_and(|value| value.starts_with('"') && value.contains('\\')) {
+        "a backslash in double quotes begins an escape sequence. Put the string in single quotes"
+    } else if value == Some("") {
+        "the value is missing"
+    } else if value.is_some_and(|value| !value.contains(['"', '\'', '[', '{'])) {
+        "strings, paths, addresses, sizes and durations need quotes, such as \"10s\"; true and false must be lower case"
+    } else if value.is_none() && line.contains(':') && !line.contains(['"', '[']) {
+        "the file must be TOML, not YAML: write [section] on its own line, and key = \"value\" below it"
+    } else {
+        return None;
+    };
+    Some(hint)
 }
 
 /// Redacts the secrets of any API keys in the text, keeping their IDs.

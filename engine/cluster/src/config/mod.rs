@@ -66,7 +66,7 @@ pub struct Config {
     pub etcd: EtcdSection,
     /// Whether clients need API keys.
     pub has_auth: bool,
-    /// Whether every requested change is also written to the node's log.
+    /// Whether changes are written to the audit log.
     pub logs_audit: bool,
 }
 

@@ -145,7 +145,8 @@ impl Rates {
             if *count >= rank {
                 return lower + (upper - lower) * (rank - below) / (count - below);
             }
-            (lower, below) = (upper, *count);
+            lower = upper;
+            below = *count;
         }
         lower
     }

@@ -1,3 +1,5 @@
+//! A running node.
+
 mod listeners;
 mod start;
 
@@ -34,6 +36,16 @@ pub struct Node {
     data_dir: DataDir,
     parts: Parts,
     lame_duck: Duration,
+}
+
+/// What a node gathers once, for all attempts to open its data directory.
+struct OpenInputs {
+    /// The IDs of the members in the current configuration.
+    configured_members: Vec<u64>,
+    credentials: Credentials,
+    hooks: Hooks,
+    capacity: Capacity,
+    clock: Arc<ClusterClock>,
 }
 
 impl Node {
@@ -88,20 +100,14 @@ impl Node {
         }
         let mut is_repaired = repair::quarantine_before_start(&among_peers, &config).await?;
         loop {
-            let inputs = (
-                configured_members.clone(),
-                credentials.clone(),
-                hooks.clone(),
-            );
-            match Box::pin(Node::open(
-                host.clone(),
-                clock.clone(),
-                &config,
+            let inputs = OpenInputs {
+                configured_members: configured_members.clone(),
+                credentials: credentials.clone(),
+                hooks: hooks.clone(),
                 capacity,
-                inputs,
-            ))
-            .await
-            {
+                clock: clock.clone(),
+            };
+            match Box::pin(Node::open(host.clone(), &config, inputs)).await {
                 Err(error) if error.is_corruption() && repair::is_possible(&config) => {
                     repair::first_group(&among_peers, &config, &error.to_string()).await?;
                     is_repaired = true;
@@ -118,11 +124,16 @@ impl Node {
 
     async fn open(
         host: Host,
-        clock: Arc<ClusterClock>,
         config: &NodeConfig,
-        capacity: Capacity,
-        (configured_members, credentials, hooks): (Vec<u64>, Credentials, Hooks),
+        inputs: OpenInputs,
     ) -> Result<Node, LaunchFailure> {
+        let OpenInputs {
+            configured_members,
+            credentials,
+            hooks,
+            capacity,
+            clock,
+        } = inputs;
         let (data_dir, start) = bootstrap::open(&host, &credentials.among_peers(), config).await?;
         if !config.services.discovers_members() {
             known_peers::save(&host, config).await;

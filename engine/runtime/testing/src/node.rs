@@ -86,8 +86,10 @@ impl TestNode {
     }
 
     fn run(&mut self) {
-        let mut config = NodeConfig::default();
-        config.base = self.base.clone();
+        let mut config = NodeConfig {
+            base: self.base.clone(),
+            ..NodeConfig::default()
+        };
         (self.add_services)(&mut config);
 
         let launch = Node::launch(self.host.clone(), config);

@@ -10,8 +10,9 @@ use holdfast_api::{
     ConfigError, SocketAuthentication,
     launch::{LaunchError, Launcher, NodeSettings, Outbound, StartContext, Step},
 };
-use holdfast_http::{Client, ClientConfig, webhook};
+use holdfast_http::{Client, ClientConfig};
 use holdfast_replica::tasks::Schedule;
+use holdfast_secrets::webhook;
 use std::{sync::Arc, time::Duration};
 
 /// The interval at which the webhook and the search index receive changes.

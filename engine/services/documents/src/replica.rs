@@ -117,7 +117,9 @@ impl Replica {
                 continue;
             }
             let was_deleted = !was_empty && after < 0;
-            (self.is_stored, self.number, self.position) = (stored.is_some(), number, position);
+            self.is_stored = stored.is_some();
+            self.number = number;
+            self.position = position;
             let Encoded { state, updates } = stored.unwrap_or_default();
             let stored = [state]
                 .into_iter()

@@ -293,7 +293,8 @@ impl Room {
             }
             Event::Leave(id) => self.leave(id),
             Event::Stored(number, update) if number > self.replica.number => {
-                (self.replica.number, self.replica.is_stored) = (number, true);
+                self.replica.number = number;
+                self.replica.is_stored = true;
                 self.apply(&update);
             }
             Event::Stored(..) => {}

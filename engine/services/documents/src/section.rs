@@ -6,6 +6,7 @@ use std::{fmt, time::Duration};
 /// `[documents]`. The leader's settings apply, so they should be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
 pub struct DocumentsSection {
     /// The interval at which a version of each changed document is saved. Zero disables automatic versions.
     #[serde(deserialize_with = "holdfast_units::duration")]

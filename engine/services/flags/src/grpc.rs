@@ -19,6 +19,7 @@ use holdfast_api::{
 };
 use holdfast_flags::{ErrorCode, Flag, FlagEvaluation, Kind, Library};
 use holdfast_host::race::{First, first};
+use holdfast_planted::planted;
 use http::{HeaderMap, Request, Response, request::Parts};
 use messages::{any_flag::Value as AnyValue, *};
 use prost::Message;

@@ -20,7 +20,6 @@ mod usage;
 pub use definitions::MAX_SETS;
 pub use drafts::{Drafts, MAX_DRAFTS};
 pub use error::FlagsError;
-use holdfast_flags_state::holds;
 pub use live::{FRESH, LiveFlags, LiveSet, Sets, Witness};
 pub use service::{Command, DEFAULT_SET, Flags, MAX_VERSIONS};
 

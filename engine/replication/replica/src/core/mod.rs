@@ -756,7 +756,8 @@ impl<S: StateMachine> Replica<S> {
             && let Some(waiting) = self.pending.get_mut(&request.number)
         {
             // The command is committed, so the disk state machine returns its outcome even if the leader changes.
-            (waiting.term, waiting.extensions) = (None, APPLY_EXTENSIONS);
+            waiting.term = None;
+            waiting.extensions = APPLY_EXTENSIONS;
         }
         self.outputs
             .push_back(Output::ApplyOnDisk { command, request });

@@ -67,28 +67,29 @@ impl<S: StateMachine> Driver<S> {
         request: DiskRequest,
         proposals: &mut Vec<Proposed>,
     ) {
-        match request {
-            // There is no disk state machine. Dropping the request makes it fail for the caller.
-            _ if self.disk_task.is_none() => {}
-            DiskRequest::Propose { payload, reply } => {
-                // A committed command cannot be rejected, so backpressure must act before the proposal.
-                if self.replica.is_disk_behind() {
-                    let _ = reply.send(Err(Rejection::Overloaded.into()));
-                } else if !reply.is_closed() {
-                    proposals.push((Target::Disk, payload, reply));
+        // Without a disk state machine, dropping the request makes it fail for the caller.
+        if self.disk_task.is_some() {
+            match request {
+                DiskRequest::Propose { payload, reply } => {
+                    // A committed command cannot be rejected, so backpressure must act before the proposal.
+                    if self.replica.is_disk_behind() {
+                        let _ = reply.send(Err(Rejection::Overloaded.into()));
+                    } else if !reply.is_closed() {
+                        proposals.push((Target::Disk, payload, reply));
+                    }
                 }
+                DiskRequest::Call {
+                    consistency,
+                    execution,
+                    work,
+                } => match self.replica.read(now, consistency) {
+                    Ok(request) => {
+                        self.waiters
+                            .insert(request.number, Waiter::Call(execution, work));
+                    }
+                    Err(rejection) => work(Err(self.refine_rejection(rejection).into())),
+                },
             }
-            DiskRequest::Call {
-                consistency,
-                execution,
-                work,
-            } => match self.replica.read(now, consistency) {
-                Ok(request) => {
-                    self.waiters
-                        .insert(request.number, Waiter::Call(execution, work));
-                }
-                Err(rejection) => work(Err(self.refine_rejection(rejection).into())),
-            },
         }
         self.drain_outputs();
     }

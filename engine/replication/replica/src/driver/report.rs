@@ -466,13 +466,14 @@ impl<S: StateMachine> Driver<S> {
             MemberStatus {
                 id,
                 address: address.unwrap_or_default(),
-                role: match () {
-                    () if group.voters.contains(&id) && !desired.is_leaving(id) => {
-                        MemberRole::Voter
-                    }
-                    () if group.is_voter(id) => MemberRole::Leaving,
-                    () if group.learners.contains(&id) => MemberRole::Learner,
-                    () => MemberRole::Coming,
+                role: if group.voters.contains(&id) && !desired.is_leaving(id) {
+                    MemberRole::Voter
+                } else if group.is_voter(id) {
+                    MemberRole::Leaving
+                } else if group.learners.contains(&id) {
+                    MemberRole::Learner
+                } else {
+                    MemberRole::Coming
                 },
                 matched: progress.map(|p| p.matched()),
                 is_responsive: progress.map(|p| !p.is_silent()),

@@ -98,7 +98,7 @@ pub enum MembershipError {
     /// The group is full.
     #[error("the group has reached the maximum number of members")]
     Full,
-    /// A member may be running a version without membership changes, which would keep using the old configuration.
+    /// The leader has not reached every member yet.
     #[error(
         "not all members are known to support membership changes: upgrade every member and start each at least once"
     )]
@@ -118,8 +118,7 @@ struct MemberSpec {
 pub struct Members {
     specs: BTreeMap<NodeId, MemberSpec>,
     is_able: bool,
-    /// The data id. In snapshots, this and the following fields are appended after the others, where version 1
-    /// ignores them.
+    /// The data id. In snapshots, this and the following fields are appended after the others.
     #[serde(skip)]
     data_id: u64,
     /// The additional groups, by name.
@@ -200,12 +199,14 @@ impl Members {
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        let known = (self.data_id, &self.groups, &self.directories);
-        let later = (known, self.changed, self.followed);
-        let encoded = match later {
-            _ if *self == Members::default() => return,
-            (_, 0, 0) if self.data_id == 0 => postcard::to_extend(self, out),
-            later => postcard::to_extend(&(self, later), out),
+        if *self == Members::default() {
+            return;
+        }
+        let encoded = if self.data_id == 0 && self.changed == 0 && self.followed == 0 {
+            postcard::to_extend(self, out)
+        } else {
+            let known = (self.data_id, &self.groups, &self.directories);
+            postcard::to_extend(&(self, (known, self.changed, self.followed)), out)
         };
         encoded.expect("members encode");
     }
@@ -218,7 +219,8 @@ impl Members {
         if !rest.is_empty() {
             let (known, changed, followed) = postcard::from_bytes(rest)?;
             (members.data_id, members.groups, members.directories) = known;
-            (members.changed, members.followed) = (changed, followed);
+            members.changed = changed;
+            members.followed = followed;
         }
         Ok(members)
     }
@@ -237,7 +239,7 @@ impl Members {
         replaced || self.specs.get(&node).is_some_and(|spec| spec.is_leaving)
     }
 
-    /// Returns whether all members run a version that supports membership changes.
+    /// Returns whether the group accepts membership changes: a leader has reached every member once.
     pub fn is_able(&self) -> bool {
         self.is_able
     }

@@ -79,13 +79,16 @@ impl Head {
 /// Checks the magic and format version in the first eight bytes.
 pub fn check_format(begin: &[u8]) -> Result<(), CorruptSnapshot> {
     let version = MAGIC[7];
-    match begin[7] {
-        _ if begin[..7] != MAGIC[..7] => Err(CorruptSnapshot("not a snapshot".into())),
-        found if found != version => Err(CorruptSnapshot(format!(
-            "unsupported format version {found}, expected {version}"
-        ))),
-        _ => Ok(()),
+    if begin[..7] != MAGIC[..7] {
+        return Err(CorruptSnapshot("not a snapshot".into()));
     }
+    let found = begin[7];
+    if found != version {
+        return Err(CorruptSnapshot(format!(
+            "unsupported format version {found}, expected {version}"
+        )));
+    }
+    Ok(())
 }
 
 /// Reads and decodes the header of an open snapshot.

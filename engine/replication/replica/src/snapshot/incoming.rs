@@ -155,7 +155,9 @@ impl Incoming {
         disk.set_len(machine.handle, of_machine)?;
         disk.set_len(self.handle, state_at + of_state)?;
         let received = start + of_machine + of_state;
-        (self.received, self.head, self.machine) = (received, head, Some(machine));
+        self.received = received;
+        self.head = head;
+        self.machine = Some(machine);
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Log entries that coordinate the members without changing the replicated state.
 //!
-//! They are addressed to the group, but do not decode as a [`GroupCommand`](crate::GroupCommand). Every version
-//! therefore rejects them in the same way, whether or not it acts on them.
+//! They are addressed to the group, but do not decode as a [`GroupCommand`](crate::GroupCommand). The replicated
+//! state therefore rejects them.
 
 use crate::Envelope;
 use bytes::Bytes;

@@ -504,7 +504,8 @@ impl<S: StateMachine> Store<S> {
         }
         if self.log_dirty {
             self.log.sync(disk)?;
-            (self.log_dirty, self.staged_bytes) = (false, 0);
+            self.log_dirty = false;
+            self.staged_bytes = 0;
         }
         Ok(std::mem::take(&mut self.done))
     }

@@ -89,23 +89,26 @@ impl Acks {
                 "Keep the directory that has your data, and start the other node with an empty one so that it can join"
             }
         };
-        let (reason, advice) = match () {
-            () if self.link.is_foreign(other.data_id) => (
+        let (reason, advice) = if self.link.is_foreign(other.data_id) {
+            (
                 "has the data of another cluster with the same name and initial members",
                 "Keep the directory that has this cluster's data, and start the other node with an empty one so that it can join",
-            ),
-            () if self.link.is_related(other) => (
+            )
+        } else if self.link.is_related(other) {
+            (
                 "has data from before or after `engine cluster recover`",
                 joining,
-            ),
-            () if other.initial_members == *self.link.initial_members => (
+            )
+        } else if other.initial_members == *self.link.initial_members {
+            (
                 "belongs to a cluster with a different name",
                 "Start both with the same --cluster-name (cluster.name)",
-            ),
-            () => (
+            )
+        } else {
+            (
                 "belongs to a cluster with different initial members",
                 joining,
-            ),
+            )
         };
         tracing::warn!(peer = self.peer, "a peer {reason}. {advice}");
     }

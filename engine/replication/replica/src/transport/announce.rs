@@ -57,7 +57,8 @@ pub(crate) async fn announce_epochs(
         epochs.peers.send_replace(peers.clone());
 
         if host.now().since(advanced_at) >= EPOCH_INTERVAL && ends != log_ends() {
-            (advanced_at, ends) = (host.now(), log_ends());
+            advanced_at = host.now();
+            ends = log_ends();
             epochs.advance();
         }
         if !peers.is_empty() && epochs.durable().is_none() {

@@ -197,23 +197,18 @@ impl Link {
 fn log_rejected_caller(link: &Link, from: SocketAddr, hello: &Hello) {
     let caller = hello.from;
     let called = hello.to;
-    let reason = match () {
-        () if !link.is_intended_recipient(hello) => "it was addressed to a different node",
-        () if link.is_replaced(hello) => {
-            "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
-        }
-        () if link.is_foreign(hello.data_id) => {
-            "the caller has the data of another cluster with the same name and initial members"
-        }
-        () if hello.cluster == link.cluster => {
-            "the caller is not a member of this cluster; add it with `engine cluster add`"
-        }
-        () if link.recovery_of(hello).is_some() => {
-            "the caller has data from before or after `engine cluster recover`"
-        }
-        () => {
-            "the caller belongs to another cluster, or was configured with different initial members"
-        }
+    let reason = if !link.is_intended_recipient(hello) {
+        "it was addressed to a different node"
+    } else if link.is_replaced(hello) {
+        "the caller's data directory has been replaced: restart it with an empty directory, or stop it"
+    } else if link.is_foreign(hello.data_id) {
+        "the caller has the data of another cluster with the same name and initial members"
+    } else if hello.cluster == link.cluster {
+        "the caller is not a member of this cluster; add it with `engine cluster add`"
+    } else if link.recovery_of(hello).is_some() {
+        "the caller has data from before or after `engine cluster recover`"
+    } else {
+        "the caller belongs to another cluster, or was configured with different initial members"
     };
     tracing::warn!(%from, caller, called, initial_members = ?link.initial_members, "rejected a peer connection: {reason}");
 }
@@ -320,7 +315,8 @@ impl DelayedAcks<'_> {
                 .get_or_insert_with(|| host.clock.sleep_until(self.next_at));
             timer.as_mut().await;
         }
-        (self.is_ack_due, self.timer) = (false, None);
+        self.is_ack_due = false;
+        self.timer = None;
         self.next_at = host
             .now()
             .saturating_add(self.link.ack_timeout / ACKS_PER_TIMEOUT);

@@ -178,10 +178,12 @@ impl PeerPort {
 
     /// Returns the endpoint that a caller requests, or `None` if that group is not running on this node.
     pub fn endpoint_for(&self, hello: &Hello) -> Option<GroupEndpoint> {
-        match hello.group {
-            0 => Some(self.0.first.clone()),
-            _ if planted!("group-unnamed") => self.endpoints().values().next().cloned(),
-            group => self.endpoints().get(&group).cloned(),
+        if hello.group == 0 {
+            Some(self.0.first.clone())
+        } else if planted!("group-unnamed") {
+            self.endpoints().values().next().cloned()
+        } else {
+            self.endpoints().get(&hello.group).cloned()
         }
     }
 

@@ -17,6 +17,7 @@ pub struct Write<'a> {
     pub generation: i64,
     /// Whether the document existed in that node's tables.
     pub was_stored: bool,
+    /// The author, if known.
     pub user: Option<&'a str>,
     /// The Yjs update.
     pub update: &'a [u8],

@@ -67,7 +67,7 @@ fn growthbook(salt: &str, unit: &str) -> u32 {
 }
 
 /// Returns GrowthBook's hash of `unit`, at least 0 and below 1, or `None` for an unknown hash `version`.
-pub(crate) fn growthbook_hash(salt: &str, unit: &str, version: u64) -> Option<f64> {
+pub fn growthbook_hash(salt: &str, unit: &str, version: u64) -> Option<f64> {
     match version {
         1 => Some(f64::from(fnv(&format!("{unit}{salt}")) % 1_000) / 1_000.0),
         2 => Some(f64::from(growthbook(salt, unit)) / f64::from(GROWTHBOOK_BUCKETS)),
@@ -84,7 +84,7 @@ fn fnv(text: &str) -> u32 {
 
 /// An incremental MurmurHash3_x86_32 hasher.
 #[derive(Clone, Copy, Debug, Default)]
-struct Murmur3 {
+pub struct Murmur3 {
     hash: u32,
     /// Bytes that do not fill a block yet, in little-endian order.
     rest: u32,
@@ -92,7 +92,8 @@ struct Murmur3 {
 }
 
 impl Murmur3 {
-    fn new(seed: u32) -> Murmur3 {
+    /// Creates the state for a seed.
+    pub fn new(seed: u32) -> Murmur3 {
         Murmur3 {
             hash: seed,
             ..Murmur3::default()
@@ -100,12 +101,13 @@ impl Murmur3 {
     }
 
     /// Appends `last` and returns the hash.
-    fn of(mut self, last: &str) -> u32 {
+    pub fn of(mut self, last: &str) -> u32 {
         self.write(last.as_bytes());
         self.finish()
     }
 
-    fn write(&mut self, bytes: &[u8]) {
+    /// Appends bytes.
+    pub fn write(&mut self, bytes: &[u8]) {
         let waiting = 8 * (self.length % 4);
         let (blocks, rest) = bytes.as_chunks::<4>();
         for block in blocks {
@@ -146,46 +148,4 @@ impl Murmur3 {
 fn scramble(block: u32) -> u32 {
     let block = block.wrapping_mul(0xcc9e_2d51).rotate_left(15);
     block.wrapping_mul(0x1b87_3593)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Values of the reference implementation.
-    #[test]
-    fn hashes_match_murmur3_reference_values() {
-        for (text, hash) in [
-            ("", 0),
-            ("a", 0x3c25_69b2),
-            ("abc", 0xb3dd_93fa),
-            ("abcd", 0x43ed_676a),
-            ("Hello, world!", 0xc036_3e43),
-            ("The quick brown fox jumps over the lazy dog", 0x2e4f_f723),
-            ("Jos\u{e9}", 3_422_137_460),
-        ] {
-            for cut in (0..=text.len()).filter(|cut| text.is_char_boundary(*cut)) {
-                let (salt, unit) = text.split_at(cut);
-                let mut salted = Murmur3::new(0);
-                salted.write(salt.as_bytes());
-                assert_eq!(salted.of(unit), hash, "{salt}|{unit}");
-            }
-        }
-    }
-
-    #[test]
-    fn buckets_cover_the_full_range() {
-        use Algorithm::{GrowthBook, Murmur3, Unleash, UnleashVariants};
-        for algorithm in [Murmur3, Unleash, UnleashVariants, GrowthBook] {
-            let salted = Salted::new(algorithm, "banner");
-            let mut counts = [0; 10];
-            for unit in 0..10_000 {
-                counts[salted.bucket(&unit.to_string(), 10) as usize] += 1;
-            }
-            let is_even = counts.iter().all(|count| (850..1_150).contains(count));
-            assert!(is_even, "{algorithm:?}: {counts:?}");
-            assert!(salted.bucket("a", i32::MAX as u32) < i32::MAX as u32);
-            assert_eq!(salted.bucket("a", 1), 0);
-        }
-    }
 }

@@ -1,3 +1,5 @@
+//! The values of targeting rules, with the conversions of JavaScript.
+
 use serde_json::Value;
 use std::{borrow::Cow, cmp::Ordering, fmt::Write};
 
@@ -13,11 +15,16 @@ pub(crate) fn is_wide(value: &Value) -> bool {
 /// A value in a rule. Numbers are doubles, because some clients can send no other type. A [wide](is_wide) integer is its
 /// digits, so that it stays exact and equals the string in which JavaScript must send it.
 #[derive(Clone, Debug)]
-pub(crate) enum Val<'a> {
+pub enum Val<'a> {
+    /// Null, or a missing value.
     Null,
+    /// A boolean.
     Bool(bool),
+    /// A number.
     Number(f64),
+    /// A string.
     Text(Cow<'a, str>),
+    /// A list that a rule has built.
     List(Vec<Val<'a>>),
     /// An array or an object.
     Json(&'a Value),
@@ -74,6 +81,7 @@ impl<'a> Val<'a> {
         matches!(self, Val::Number(number) if number.abs() >= MIN_INEXACT_INTEGER as f64)
     }
 
+    /// Returns the string, if this is one.
     pub fn text(&self) -> Option<&str> {
         match self {
             Val::Text(text) => Some(text),
@@ -123,6 +131,7 @@ impl<'a> Val<'a> {
         }
     }
 
+    /// Returns whether this is a list or a JSON array.
     pub fn is_list(&self) -> bool {
         matches!(self, Val::List(_) | Val::Json(Value::Array(_)))
     }
@@ -188,41 +197,4 @@ fn write_number(number: f64, out: &mut String) {
         }
         _ => write!(out, "{number:e}"),
     };
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn text(value: f64) -> Cow<'static, str> {
-        Val::Number(value).into_text()
-    }
-
-    #[test]
-    fn numbers_are_written_as_javascript_does() {
-        for (number, written) in [
-            (1.0, "1"),
-            (-0.0, "0"),
-            (0.1, "0.1"),
-            (1e20, "100000000000000000000"),
-            (1.5e21, "1.5e+21"),
-            (1e-6, "0.000001"),
-            (1.5e-7, "1.5e-7"),
-            (-2.5, "-2.5"),
-        ] {
-            assert_eq!(text(number), written);
-        }
-    }
-
-    #[test]
-    fn comparison_coerces_types_and_incomparable_values_are_unordered() {
-        let ten = Val::Number(10.0);
-        let text = Val::Text("9".into());
-        assert_eq!(ten.order(&text), Some(Ordering::Greater));
-        assert_eq!(Val::Text("10".into()).order(&text), Some(Ordering::Less));
-        assert_eq!(Val::Null.order(&ten), None);
-        assert_eq!(Val::Text("abc".into()).order(&ten), None);
-        assert!(Val::Text("10".into()).is_like(&ten));
-        assert!(!Val::Null.is_like(&Val::Bool(false)));
-    }
 }

@@ -1,3 +1,5 @@
+//! Semantic versions.
+
 use semver::Version;
 use std::cmp::Ordering;
 
@@ -58,7 +60,7 @@ impl Range {
 }
 
 /// Parses a version leniently: `v1.2.3`, `1.2` and `1` are also accepted.
-pub(crate) fn read(text: &str) -> Option<Version> {
+pub fn read(text: &str) -> Option<Version> {
     let text = text.strip_prefix(['v', 'V']).unwrap_or(text);
     if let Ok(version) = Version::parse(text) {
         return Some(version);
@@ -72,27 +74,4 @@ pub(crate) fn read(text: &str) -> Option<Version> {
     };
     let (major, minor) = text.split_once('.').unwrap_or((text, "0"));
     Some(Version::new(number(major)?, number(minor)?, 0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn version_parsing_accepts_a_v_prefix_and_missing_components() {
-        for (text, version) in [
-            ("1.2.3", Some("1.2.3")),
-            ("v1.2.3-rc.1+7", Some("1.2.3-rc.1+7")),
-            ("V2", Some("2.0.0")),
-            ("1.10", Some("1.10.0")),
-            ("2.0.0.0", None),
-            ("myVersion_1", None),
-            ("", None),
-            ("1.", None),
-            ("-1", None),
-        ] {
-            let expected = version.map(|text| Version::parse(text).expect("a version"));
-            assert_eq!(read(text), expected, "{text}");
-        }
-    }
 }

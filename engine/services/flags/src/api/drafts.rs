@@ -238,8 +238,7 @@ async fn propose(
         keeps_shipped: true,
         force,
     };
-    let ((definition, flags, _), _) =
-        effects::review(&context, &set, read(&definition)?, policy).await?;
+    let ((definition, ..), _) = effects::review(&context, &set, read(&definition)?, policy).await?;
     let command = Command::Propose {
         set,
         definition,

@@ -10,6 +10,7 @@ use holdfast_api::{
     Problem, ProblemKind, Query, ReplyBody, call::json_reply, events::last_event_id, table::Call,
 };
 use holdfast_flags::Library;
+use holdfast_planted::planted;
 use http::{HeaderValue, Response};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Map, Value, json};

@@ -1,7 +1,7 @@
 //! Parses GrowthBook's features and evaluates them as its client libraries do.
 
 mod condition;
-mod feature;
+pub mod feature;
 pub(crate) mod write;
 
 pub(crate) use feature::{Feature, track};

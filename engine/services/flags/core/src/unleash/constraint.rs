@@ -1,3 +1,5 @@
+//! Evaluates Unleash's constraints.
+
 use super::Diagnostics;
 use crate::{
     pattern::{INEXACT, Pattern},
@@ -53,7 +55,7 @@ impl<'c> Context<'c> {
 }
 
 /// Parses an RFC 3339 timestamp, with any character in place of the `T`, into nanoseconds since the epoch.
-fn date(text: &str) -> Option<i128> {
+pub fn date(text: &str) -> Option<i128> {
     let (day, time) = match text.split_at_checked(10)? {
         // A date without a time means midnight UTC, as in JavaScript.
         (day, "") => (day, "00:00:00Z"),
@@ -324,29 +326,4 @@ pub(super) fn is_in(address: &str, networks: &[Network]) -> bool {
             }
             _ => false,
         })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn dates_may_have_any_separator_and_leap_seconds() {
-        let new_year = 1_483_228_800 * NANOS_PER_SECOND;
-        for (text, nanos) in [
-            ("2017-01-01", Some(new_year)),
-            ("2017-01-01 01:00:00+01:00", Some(new_year)),
-            ("2016-12-31T23:59:60.5Z", Some(new_year - 1)),
-            ("2017-01-01T00:59:60+01:00", Some(new_year - 1)),
-            (
-                "9999-12-31T23:59:59Z",
-                Some(253_402_300_799 * NANOS_PER_SECOND),
-            ),
-            ("2016-12-30T23:59:60Z", None),
-            ("2017-01-01T00:00:00", None),
-            ("2017-01-01é00:00:00Z", None),
-        ] {
-            assert_eq!(date(text), nanos, "{text}");
-        }
-    }
 }

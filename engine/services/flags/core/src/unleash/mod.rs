@@ -1,7 +1,7 @@
 //! Parses Unleash's features and evaluates them as its client libraries do.
 
-mod constraint;
-pub(crate) mod export;
+pub mod constraint;
+pub mod export;
 mod toggle;
 pub(crate) mod write;
 
