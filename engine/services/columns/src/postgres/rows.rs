@@ -115,7 +115,7 @@ impl DataRows {
                             .clone()
                             .and(binary::write(&array.get(row), *ty, out));
                     } else {
-                        drop(ValueStyle::Postgres.write(array, row, ty.ty, out));
+                        ValueStyle::Postgres.write(array, row, ty.ty, out);
                     }
                     let length = (out.len() - start) as u32;
                     out[start - 4..start].copy_from_slice(&length.to_be_bytes());

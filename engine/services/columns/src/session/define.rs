@@ -346,8 +346,10 @@ impl Definition<'_> {
         let original = table.schema();
         for column in &original.columns {
             let details = original.details.column(column.id);
-            let mut options = ColumnOptions::default();
-            options.subtype = details.subtype;
+            let mut options = ColumnOptions {
+                subtype: details.subtype,
+                ..ColumnOptions::default()
+            };
             if copies_all {
                 options.comment.clone_from(&details.comment);
                 options.identity = details

@@ -30,11 +30,13 @@ fn definition(context: &StatementContext, create: &CreateView) -> Result<(ViewDe
         return Err(ErrorKind::Invalid.because("a view cannot have parameters"));
     }
 
-    let mut view = ViewDefinition::default();
-    view.sql = create.sql.clone();
-    view.sources = recorder.sources.take();
-    view.is_clickhouse = create.dialect == Dialect::ClickHouse;
-    view.is_materialized = create.is_materialized;
+    let mut view = ViewDefinition {
+        sql: create.sql.clone(),
+        sources: recorder.sources.take(),
+        is_clickhouse: create.dialect == Dialect::ClickHouse,
+        is_materialized: create.is_materialized,
+        ..ViewDefinition::default()
+    };
     if let Some(source) = view.trigger()
         && context.stored(source)?.1.schema().kind() == RelationKind::View
     {
