@@ -187,7 +187,7 @@ impl Backup {
         if s3::is_directory(&self.file) {
             self.file.push(&name);
         }
-        let opened = if !s3::is_url(&self.file) {
+        let opened = if !holdfast_objects::is_url(&self.file) {
             Destination::find(&mut self.file, &name).and_then(|destination| match destination {
                 Destination::File(path) if !may_replace(&path, magic) => Err(not_a_backup()),
                 Destination::File(path) => Draft::begin(&path).map(Writer::File),

@@ -13,7 +13,7 @@ pub fn files_within(path: &Path) -> io::Result<Vec<PathBuf>> {
     if s3::is_directory(path) {
         return s3::list(path);
     }
-    if path == "-" || s3::is_url(path) || !path.metadata()?.is_dir() {
+    if path == "-" || holdfast_objects::is_url(path) || !path.metadata()?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let mut files = Vec::new();
@@ -47,7 +47,7 @@ pub fn read_input(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 pub fn open_input(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     Ok(if path == "-" {
         Box::new(io::stdin())
-    } else if s3::is_url(path) {
+    } else if holdfast_objects::is_url(path) {
         Box::new(s3::Object::open(path)?)
     } else {
         Box::new(File::open(path)?)
@@ -139,7 +139,7 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
 
 /// Returns whether a path is a regular file or an existing `s3://` object.
 pub fn is_file(path: &Path) -> io::Result<bool> {
-    if !s3::is_url(path) {
+    if !holdfast_objects::is_url(path) {
         return Ok(path.is_file());
     }
     match s3::Object::open(path) {

@@ -177,7 +177,7 @@ impl Restore {
     async fn open(&self, host: &Host) -> Result<Arc<dyn FrozenFile>, Failure> {
         let name = self.file.display();
         let unreadable = |error| Failure::Incomplete(format!("{name}: {error}"));
-        if s3::is_url(&self.file) {
+        if holdfast_objects::is_url(&self.file) {
             return Ok(Arc::new(s3::Object::open(&self.file).map_err(unreadable)?));
         }
         match real_path(&self.file) {

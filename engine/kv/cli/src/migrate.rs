@@ -240,8 +240,10 @@ impl Migrate {
         target
             .add_keys(&keys, Progress::every(host, REPORT_INTERVAL))
             .await?;
-        let mut last = ImportRequest::default();
-        last.revision = last_revision as u64 + self.skip_revisions;
+        let last = ImportRequest {
+            revision: last_revision as u64 + self.skip_revisions,
+            ..ImportRequest::default()
+        };
         target.import(last).await?;
         target
             .set_leases(leases.iter().map(|(id, ttl)| (*id, *ttl)))
