@@ -7,6 +7,7 @@ use holdfast_host::Host;
 use holdfast_invoice::sheet;
 use holdfast_invoices::api::{self, GetInvoice, InvoiceRequest, Replace, ReplaceRequest};
 use holdfast_invoices_state::types::Draft;
+use holdfast_text::Charset;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::{
@@ -87,7 +88,7 @@ struct Flags {
 /// Reads the fields of a draft from JSON or a spreadsheet.
 fn read(file: &Path, options: &holdfast_tabular::Options) -> Result<Map<String, Value>, Failure> {
     let bytes = contents(file)?;
-    let text = holdfast_text::decode_unicode(bytes.to_vec()).ok();
+    let text = holdfast_text::decode(&bytes, Charset::Utf8).ok();
     let first = text
         .as_ref()
         .map_or(&bytes[..], |text| text.as_bytes())
