@@ -255,7 +255,6 @@ fn replicas_match_regardless_of_batching_and_after_installing_a_copy() {
 
 /// Two holders, one after the other, and what the first says of a row of the outbox when the second has the lease.
 fn settle_late(bug: Option<&'static str>) -> Vec<Reply> {
-    let _bug = holdfast_planted::select(bug);
     let replies = Arc::new(Mutex::new(Vec::new()));
     let recorded = replies.clone();
     run(|host| {
@@ -263,6 +262,8 @@ fn settle_late(bug: Option<&'static str>) -> Vec<Reply> {
             let same = host.clone();
             let seen = recorded.clone();
             let work = move |disk: &mut dyn Disk| {
+                // The selection belongs to the thread that applies the commands.
+                let _bug = holdfast_planted::select(bug);
                 let mut tables = open(disk, &same, "tables.db");
                 let say_command = Command::Say(vec![("lane".into(), "word".into())]);
                 let service = "tally";
