@@ -1,7 +1,7 @@
 //! The deterministic simulator: one fault model and one set of checkers, in two lanes.
 //!
 //! The *full lane* ([`full`]) runs asynchronous programs on madsim. A *fast lane* drives pure state machines from an event
-//! [heap], without tasks or futures; each scenario builds its own from the same [link], [disk] and [clock] models. Both
+//! [heap], without tasks or futures; each scenario builds its own from the same [link](mod@link), [disk] and [clock] models. Both
 //! take a [`plan::Plan`], generated from a seed or read from a file. Both produce a trace hash, which is always the same
 //! for the same seed. This crate knows nothing of the engine: workloads and their properties are under `scenarios`.
 //!

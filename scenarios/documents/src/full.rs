@@ -5,7 +5,6 @@
 //! program exactly once. [`visitors`] also write without a majority.
 
 use super::{
-    NAME,
     client::{ATTEMPT, NOTES, awareness, message, read},
     visitors,
 };
@@ -18,6 +17,7 @@ use holdfast_api::ProblemKind;
 use holdfast_client::{Call, Client, ClientConfig, Effect};
 use holdfast_crdt::{Document, Malformed, Reader, StateVector, TypeRef};
 use holdfast_documents::{DocumentsSection, content};
+use holdfast_documents_fast_lane::NAME;
 use holdfast_harness::{
     FullLane,
     cluster::{self, CLIENT_PORT, endpoints, local, name},

@@ -395,10 +395,11 @@ fn pick_point(rng: &mut SeededRng, points: impl Iterator<Item = &'static Point>)
 /// Draws a partition between the leader, a follower and the other nodes.
 fn three_way_partition(rng: &mut SeededRng) -> Action {
     let groups = [Target::Leader, Target::Follower].map(|node| vec![GroupMember::Target(node)]);
-    let mut partition = Partition::default();
-    partition.groups = groups.into();
-    partition.for_ns = Some(rng.magnitude(500 * MS, 5 * SECOND));
-    Action::Partition(partition)
+    Action::Partition(Partition {
+        groups: groups.into(),
+        for_ns: Some(rng.magnitude(500 * MS, 5 * SECOND)),
+        ..Partition::default()
+    })
 }
 
 /// Draws a fault that starts at the point itself, or just after it.

@@ -60,11 +60,12 @@ pub fn inventory(services: &[&Routes]) -> Inventory {
     let paths = services.iter().flat_map(|service| service.all_paths());
     let operations = paths.flat_map(|path| path.operations);
 
-    let mut inventory = Inventory::default();
-    inventory.operations = operations
-        .map(|operation| operation.id.to_owned())
-        .collect();
-    inventory.faults = FAULTS.map(str::to_owned).into();
-    inventory.points = point_names().map(str::to_owned).collect();
-    inventory
+    Inventory {
+        operations: operations
+            .map(|operation| operation.id.to_owned())
+            .collect(),
+        faults: FAULTS.map(str::to_owned).into(),
+        points: point_names().map(str::to_owned).collect(),
+        ..Inventory::default()
+    }
 }

@@ -3,7 +3,7 @@
 use crate::{FullLane, Planted};
 use holdfast_record::{Lane, worker::ScenarioInfo};
 use holdfast_sim::plan::{Menu, Plan};
-use holdfast_worker::{Outcome, Run, Source};
+use holdfast_worker::{Outcome, Run};
 
 /// A scenario to simulate in one or both lanes.
 pub trait Scenario: Sync {

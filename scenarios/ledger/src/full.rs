@@ -4,7 +4,6 @@
 //! end, every node must have exactly what the models have.
 
 use super::{
-    NAME,
     client::{Checked, settings},
     rest::RestClient,
     session::{CLUSTER, PORT},
@@ -12,7 +11,7 @@ use super::{
 };
 use holdfast_api::launch::Overrides;
 use holdfast_harness::{FullLane, cluster, events::EventMenu};
-use holdfast_ledger_fast_lane::model::SECOND;
+use holdfast_ledger_fast_lane::{NAME, model::SECOND};
 use holdfast_ledger_service::{LedgerConfig, LedgerTestHooks};
 use holdfast_runtime::{Hooks, NodeConfig, ServiceList};
 use holdfast_sim::{full::World, plan::Plan};

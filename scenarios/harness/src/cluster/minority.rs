@@ -27,9 +27,15 @@ pub enum Fault {
     /// Its disk has less free space than the reserve.
     FullDisk,
     /// Its wall clock is stepped while it runs.
-    ClockStep { delta_ns: i64 },
+    ClockStep {
+        /// The error of the clock, in nanoseconds.
+        delta_ns: i64,
+    },
     /// It restarts with a wrong wall clock, and the operator then makes it the leader.
-    ClockWrongAtStart { delta_ns: i64 },
+    ClockWrongAtStart {
+        /// The error of the clock, in nanoseconds.
+        delta_ns: i64,
+    },
     /// It is down while the plan's last node is added and becomes the leader. It then returns,
     /// at first with a link to that leader only, and counts as healthy.
     MissedAddition,
@@ -46,7 +52,6 @@ impl From<MemberFault> for Fault {
                 delta_ns: i64::from(hours) * 3_600_000_000_000,
             },
             MemberFault::Removed => Fault::Removed,
-            other => unreachable!("the simulator has no fault {other:?}"),
         }
     }
 }

@@ -115,8 +115,10 @@ pub fn start_processes(world: &World, process: impl Process) {
 fn configure(world: &World, node: u32, process: &dyn Process) -> (NodeConfig, Hooks) {
     let plan = world.plan();
     let mut config = config(node, plan.nodes, &choose(&plan));
-    let mut hooks = Hooks::default();
-    hooks.observer = Some(observer(world, node, LeaderTracker));
+    let mut hooks = Hooks {
+        observer: Some(observer(world, node, LeaderTracker)),
+        ..Hooks::default()
+    };
     // Small chunks and windows make a snapshot transfer long enough to overlap with faults.
     let mut rng = SeededRng::new(plan.seed, Domain::Workload, TRANSFERS);
     if rng.chance(0.6) {

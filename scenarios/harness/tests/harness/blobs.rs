@@ -48,7 +48,7 @@ impl World {
 
     fn open(&mut self) -> Result<BlobStore, StoreError> {
         let limits = StoreLimits::default();
-        BlobStore::open(&mut self.disk, Path::new(DIRECTORY), limits, None)
+        BlobStore::open(&mut self.disk, Path::new(DIRECTORY), limits)
     }
 
     /// Stores and removes until power fails.

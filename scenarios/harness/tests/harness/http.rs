@@ -11,7 +11,7 @@ use holdfast_http::{
 };
 use holdfast_sim::{
     draw::{Domain, SeededRng, bytes_hash},
-    full::World,
+    full::{Ended, World},
 };
 use http_body_util::Full;
 use hyper::{
@@ -25,7 +25,7 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
     time::Duration,
 };
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 use url::Url;
 

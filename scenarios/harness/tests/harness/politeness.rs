@@ -1,7 +1,7 @@
 //! Each gap between the HTTP client's requests, as the server sees it on the simulated clock.
 
 use crate::world::*;
-use holdfast_host::{BoxFuture, Host};
+use holdfast_host::{BoxFuture, Host, Stream};
 use holdfast_http::{
     BodyPolicy, Client, ClientConfig, Gate, GateError, Origin, Request, tls::Roots,
 };

@@ -10,9 +10,8 @@ use holdfast_kv_fast_lane::{
         raft::RaftChecker,
     },
     fast::{changes_since, watch_from},
-    replicas,
 };
-use holdfast_observer::role_name;
+use holdfast_observer::{describe, role_name};
 use holdfast_raft::{Event as RaftEvent, Role, Term};
 use holdfast_replica::{Event, Observer, Outcome, Output, Replica, StoreCommand};
 use holdfast_sim::{check::Violation, full::World};
@@ -286,7 +285,7 @@ impl NodeObserver {
             Event::Raft(event) => self.raft_event(replica, *event),
         }
         let is_drawn = world.is_drawn();
-        if is_drawn && let Some(words) = fast::describe(event) {
+        if is_drawn && let Some(words) = describe(event) {
             world.note(self.node, || words);
         }
     }

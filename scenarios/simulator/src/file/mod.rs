@@ -336,7 +336,7 @@ fn quiet_plan(path: &str, file: &File, loads: &[Load]) -> Checked<Plan> {
     )?;
     plan.check()
         .map_err(|(field, problem)| invalid(&field, format!("{field}: {problem}")))?;
-    Ok(plan.into())
+    Ok(plan)
 }
 
 /// Applies `[replay]`, whose keys replace fields of the plan.
