@@ -13,7 +13,7 @@ use clap::Args;
 use holdfast_api::Typed;
 use holdfast_cli::{
     Connection,
-    os::{absolute, files, s3},
+    os::{absolute, files},
     print_json,
 };
 use holdfast_crawl::api::{Pages, PagesReply};
@@ -126,7 +126,10 @@ impl Crawl {
         let urls = self
             .start_urls()
             .map_err(|error| Stopped::Usage(error.to_string()))?;
-        let url = self.warc.as_deref().filter(|warc| s3::is_url(warc));
+        let url = self
+            .warc
+            .as_deref()
+            .filter(|warc| holdfast_objects::is_url(warc));
         let warc = match url {
             Some(url) => Some(url.to_owned()),
             None => self.warc.as_deref().map(absolute).transpose()?,

@@ -46,7 +46,7 @@ fn read_start(path: &Path) -> io::Result<Vec<u8>> {
 impl StagedArchive {
     /// Fails if the destination cannot be used, so that this is not discovered only after the crawl.
     pub fn new(destination: PathBuf, state: Option<&Path>) -> Result<StagedArchive, Stopped> {
-        let is_object = s3::is_url(&destination);
+        let is_object = holdfast_objects::is_url(&destination);
         if is_object && let Err(error) = files::is_file(&destination) {
             return Err(Stopped::Usage(format!(
                 "{}: {error}",
@@ -83,7 +83,7 @@ impl StagedArchive {
         }
 
         self.is_staged = self.is_foreign
-            || s3::is_url(&self.destination)
+            || holdfast_objects::is_url(&self.destination)
             || (self.is_resumable && exists(&self.staging));
         let file = if self.is_staged {
             &self.staging
@@ -166,7 +166,7 @@ impl StagedArchive {
 
     fn publish(&self) -> io::Result<()> {
         // An object cannot be appended to, so a later run continues the local file.
-        if s3::is_url(&self.destination) {
+        if holdfast_objects::is_url(&self.destination) {
             return s3::upload(&self.staging, &self.destination);
         }
 

@@ -23,7 +23,7 @@ impl ReportFile {
         if let Some(file) = file
             && let Some(existing) = existing_report(&host, file).await?
         {
-            let replacement = Replacement::begin(&host, &existing, None).await?;
+            let replacement = Replacement::begin(&host, &existing).await?;
             return Ok(ReportFile::Replacing(replacement));
         }
         Output::open(file).map(ReportFile::Direct)

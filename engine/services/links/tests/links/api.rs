@@ -5,8 +5,9 @@
     reason = "the tests use real sockets, threads and files"
 )]
 
+use holdfast_cluster::Catalog;
 use holdfast_links::{LinksSection, MANIFEST};
-use holdfast_runtime::{Catalog, ServiceList, catalog};
+use holdfast_runtime::{ServiceList, catalog};
 use holdfast_test_node::{
     Response, TestNode, events, read_head,
     site::{Site, start_check, wait_until_over},
