@@ -151,9 +151,7 @@ fn configure(seed: u64, node: u32, config: &mut EngineConfig) {
 
 async fn simulate(world: World) -> u64 {
     let seed = world.plan().seed;
-    holdfast_node_harness::start(&world, Default::default(), move |node, config| {
-        configure(seed, node, config)
-    });
+    holdfast_node_harness::start(&world, move |node, config| configure(seed, node, config));
     cluster::repair_member_early(&world);
     let own = world.clone();
     let shop = world.client("shop", move |host| async move {

@@ -3,7 +3,7 @@
 
 use crate::measure::{Result, baseline_row, mean, median, on_cpu, percentile, plain_row};
 use holdfast_harness::Scenario;
-use holdfast_kv_scenario::{self, RaftKv};
+use holdfast_kv_scenario::RaftKv;
 use holdfast_record::{Lane, SeedRecord, worker::BenchRow};
 use holdfast_scenarios::find;
 use holdfast_sim::{
@@ -192,7 +192,7 @@ fn full_lane() -> Result<Vec<BenchRow>> {
 /// Returns whether a full-lane seed is measured. Its plan is cheap to generate.
 fn is_long_with_five_nodes(seed: u64) -> bool {
     let plan = RaftKv::plan(Lane::Full, seed);
-    plan.nodes == 5 && plan.horizon_ns == raft_kv::menu(Lane::Full).horizon_ns
+    plan.nodes == 5 && plan.horizon_ns == holdfast_kv_fast_lane::menu(Lane::Full).horizon_ns
 }
 
 /// Runs one seed of raft-kv in the full lane and returns its record as JSON.

@@ -152,7 +152,7 @@ fn a_plan_that_ends_in_the_middle_of_calls_passes() {
 #[test]
 fn a_lost_disk_and_every_operator_action_take_effect() {
     const SECOND: u64 = 1_000_000_000;
-    let mut plan = Plan::from(Plan::quiet("clocks", 1, 3, 30 * SECOND));
+    let mut plan = Plan::quiet("clocks", 1, 3, 30 * SECOND);
     plan.lane = Lane::Full;
     let targets = vec![Target::Node(1)];
     let loss = Loss::Everything;

@@ -165,8 +165,10 @@ impl Process for Member {
             cluster::configure_node(config, node, spare);
         }
 
-        let mut ledger = LedgerConfig::default();
-        ledger.enabled = true;
+        let ledger = LedgerConfig {
+            enabled: true,
+            ..LedgerConfig::default()
+        };
         let services = ServiceList::new(&CATALOG).with(ledger);
         config.set_services(services.with(DocumentsSection::default()));
     }

@@ -52,7 +52,7 @@ fn a_busy_network_responds_and_is_deterministic() {
 
 #[test]
 fn a_network_with_the_default_settings_withstands_all_adversaries() {
-    let tried = trial::run(1, Some(1_500), None);
+    let tried = trial::run(1, Some(1_500));
     assert_eq!(tried.broken, None);
     assert!(
         tried.marks["flooder-closed"] > 0 && tried.marks["garbage-closed"] > 0,

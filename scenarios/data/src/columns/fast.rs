@@ -18,7 +18,7 @@ use holdfast_sim::{
     plan::{DiskProfile, Plan},
     steps::Steps,
 };
-use holdfast_sql::{self, ErrorKind, Moment, Table, Value};
+use holdfast_sql::{ErrorKind, Moment, Table, Value};
 use holdfast_worker::{
     Outcome, Run,
     machine::{Machine, Stop, Workload},
@@ -238,7 +238,7 @@ impl World {
         &mut self,
         command: &Command,
         process: &mut Process,
-    ) -> Result<sql::Result<Done>, Stop> {
+    ) -> Result<holdfast_sql::Result<Done>, Stop> {
         self.append(command);
         let outcomes =
             process

@@ -4,8 +4,8 @@ use holdfast_columnar::{DiskFiles, Schema};
 use holdfast_host::Disk;
 use holdfast_sim::draw::SeededRng;
 use holdfast_sql::{
-    self, Budget, Context, Dialect, Environment, Field, Moment, Name, Planner, Statement, Table,
-    Type, Value, parse,
+    Budget, Context, Dialect, Environment, Field, Moment, Name, Planner, Statement, Table, Type,
+    Value, parse,
 };
 use std::{collections::BTreeMap, fmt, path::Path};
 
@@ -151,8 +151,8 @@ impl fmt::Display for Filter {
 
 struct Only<'a>(&'a Table);
 
-impl sql::Catalog for Only<'_> {
-    fn table(&self, _: &Name, _: Option<Moment>) -> sql::Result<Table> {
+impl holdfast_sql::Catalog for Only<'_> {
+    fn table(&self, _: &Name, _: Option<Moment>) -> holdfast_sql::Result<Table> {
         Ok(self.0.clone())
     }
 }
@@ -162,7 +162,7 @@ pub(super) fn run_query(
     disk: &mut dyn Disk,
     table: &Table,
     sql: &str,
-) -> sql::Result<(Vec<Row>, u64)> {
+) -> holdfast_sql::Result<(Vec<Row>, u64)> {
     let statements = parse(sql, Dialect::Postgres)?;
     let environment = Environment::default();
     let [(Statement::Query(select), _)] = &statements[..] else {

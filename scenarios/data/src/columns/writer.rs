@@ -5,7 +5,7 @@ use super::{
     model::{COLUMNS, Filter, Row, State, add_column, draw_value, name, run_query},
 };
 use holdfast_columnar::{Command, Done, Draft, Inserted, Key, Packer, Schema, Step};
-use holdfast_sql::{self, Batch, ErrorKind, Name, Value};
+use holdfast_sql::{Batch, ErrorKind, Name, Value};
 use holdfast_worker::machine::{Machine, Stop, abbreviate};
 
 /// The time for which an idempotency key is kept.
@@ -286,7 +286,7 @@ impl World {
     }
 }
 
-fn describe(outcome: &sql::Result<Done>) -> String {
+fn describe(outcome: &holdfast_sql::Result<Done>) -> String {
     match outcome {
         Ok(done) if done.is_replayed => format!("replayed version {}", done.version),
         Ok(done) => format!("new version {}", done.version),

@@ -4,7 +4,7 @@ use super::model::{Pages, Query};
 use holdfast_fulltext::{
     Address, By, Clause, Error, Key, Mismatch, Missing, Page, QueryBuilder, Search, Sort, View,
 };
-use holdfast_lucene::{self, Syntax};
+use holdfast_lucene::Syntax;
 use std::{slice::from_ref, sync::Arc};
 
 pub(super) struct Reader {
@@ -53,7 +53,7 @@ fn clause(view: &Arc<View>, query: &Query) -> Result<Clause, Error> {
         }
         _ => return parse(&query.to_string()),
     };
-    Ok(Clause::scored("", scored, lucene::Query::Nothing)?)
+    Ok(Clause::scored("", scored, holdfast_lucene::Query::Nothing)?)
 }
 
 impl Reader {

@@ -341,7 +341,7 @@ impl Chosen {
         FetchSettings {
             blob_bytes: self.limits.blob_bytes,
             chunk_bytes: self.chunk_bytes,
-            timeout: timeout,
+            timeout,
             ..FetchSettings::default()
         }
     }

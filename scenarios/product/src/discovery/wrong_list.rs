@@ -8,7 +8,6 @@ use super::{
     shared::SharedState,
 };
 use holdfast_api::{PeerNetwork, PlainPeers};
-use holdfast_harness::cluster;
 use holdfast_host::{Host, race::first};
 use holdfast_http::tls::Mutual;
 use holdfast_kademlia::{PutRequest, SignedPut};

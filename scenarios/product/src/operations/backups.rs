@@ -5,10 +5,10 @@ use holdfast_client::{
     BackupQuery, Call, Client, ClientConfig, ClientError, Condition, Effect, wire::Consistency,
 };
 use holdfast_clocks::api::{Get, GetRequest, Put, PutRequest};
-use holdfast_cluster::backup::{Target, restore};
+use holdfast_cluster::backup::Target;
 use holdfast_harness::cluster::{CLIENT_PORT, PEER_PORT, endpoints};
 use holdfast_host::{Disk, Host, write_durably};
-use holdfast_node::{Node, config::EngineConfig};
+use holdfast_node::{Node, backup::restore, config::EngineConfig};
 use holdfast_sim::{
     disk::SimDisk,
     draw::{Domain, SeededRng},
@@ -248,7 +248,7 @@ async fn restore_through_cuts(
         return Ok(());
     }
     world.mark("restore-interrupted");
-    if has("replica") && Node::preflight(host, config).await.is_ok() {
+    if has("replica") && Node::preflight(host, &config.clone().into()).await.is_ok() {
         return Err("a node would start from a partial restore".to_owned());
     }
     world.disk(machine, attempt)

@@ -8,7 +8,7 @@ mod counters;
 mod lists;
 mod preconditions;
 
-use super::{NAME, NUMBERS_BEGIN_ANEW, of_quorum};
+use super::NAME;
 use counters::Counters;
 use holdfast_client::{Client, ClientConfig, ClientError};
 use holdfast_clocks::ClocksLauncher;

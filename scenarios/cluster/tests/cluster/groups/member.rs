@@ -130,7 +130,7 @@ pub(crate) fn config(id: u64, members: u32) -> ReplicaConfig {
         keep_entries: 2,
         hold_bytes: 0,
         request_timeout: REQUEST_TIMEOUT.as_nanos() as u64,
-        ..choose(&Plan::quiet("", 0, members, 0), None).settings
+        ..choose(&Plan::quiet("", 0, members, 0)).settings
     };
     let raft = &mut settings.raft;
     raft.id = id;

@@ -67,11 +67,12 @@ pub struct Bucket {
 
 /// Returns the configuration with which a client reaches the server.
 pub fn section() -> S3Section {
-    let mut section = S3Section::default();
-    section.endpoint = Some("http://bucket:80".to_owned());
-    section.access_key_id = Some("key".to_owned());
-    section.secret_access_key = Some("secret".to_owned());
-    section
+    S3Section {
+        endpoint: Some("http://bucket:80".to_owned()),
+        access_key_id: Some("key".to_owned()),
+        secret_access_key: Some("secret".to_owned()),
+        ..S3Section::default()
+    }
 }
 
 fn header<'a>(head: &'a Parts, name: &str) -> Option<&'a str> {

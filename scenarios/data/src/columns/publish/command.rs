@@ -10,14 +10,14 @@ use holdfast_columns::{
 use holdfast_harness::client::TestClient;
 use holdfast_host::BoxFuture;
 use holdfast_objects::Store;
-use holdfast_sql::{self, ErrorKind};
+use holdfast_sql::ErrorKind;
 use http::Method;
 use serde_json::Value;
 
 struct Remote(Client);
 
 impl Remote {
-    async fn send(&self, sql: &str, format: &str) -> sql::Result<Bytes> {
+    async fn send(&self, sql: &str, format: &str) -> holdfast_sql::Result<Bytes> {
         let target = format!("{SQL_PATH}?format={format}");
         let mut call = Call::new(Method::POST, target, Effect::Command);
         call.body = Bytes::from(sql.to_owned()).into();
@@ -45,7 +45,7 @@ impl TableSource for Remote {
         &'a mut self,
         sql: &'a str,
         max_bytes: usize,
-    ) -> BoxFuture<'a, sql::Result<Option<Vec<u8>>>> {
+    ) -> BoxFuture<'a, holdfast_sql::Result<Option<Vec<u8>>>> {
         Box::pin(async move {
             let parquet = self.send(sql, "parquet").await?;
             Ok((parquet.len() <= max_bytes).then(|| parquet.into()))
