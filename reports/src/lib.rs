@@ -10,6 +10,7 @@
 )]
 
 pub mod comparison;
+#[cfg(feature = "parquet")]
 pub mod frame;
 pub mod html;
 pub mod story;
@@ -28,6 +29,7 @@ pub enum ReportError {
     #[error("cannot aggregate the records: {0}")]
     Frame(#[from] polars::error::PolarsError),
     /// The records could not be encoded.
+    #[cfg(feature = "parquet")]
     #[error("cannot write the records as Parquet: {0}")]
     Parquet(#[from] parquet::errors::ParquetError),
     /// A file could not be written or read.

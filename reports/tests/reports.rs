@@ -148,6 +148,22 @@ fn records_round_trip_through_parquet() {
     assert_eq!(column("fault.kill").get(2), Some(2));
 }
 
+#[test]
+fn the_records_of_a_run_are_converted_to_parquet() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = ["records.jsonl", "records.parquet"].map(|name| directory.path().join(name));
+    let records = records();
+    let lines = records
+        .iter()
+        .map(|record| serde_json::to_string(record).unwrap() + "\n");
+    std::fs::write(&files[0], String::from_iter(lines)).unwrap();
+
+    let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_write-parquet"));
+    assert!(program.args(&files).status().unwrap().success());
+    let read = frame::read_parquet(&files[1]).unwrap();
+    assert!(read.equals_missing(&frame::wide(&records).unwrap()));
+}
+
 const HOSTILE: &str = "</script><img src=x onerror=alert(1)> & \"quoted\" <!-- {{plan}}";
 
 fn hostile_timeline() -> Timeline {

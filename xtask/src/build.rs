@@ -262,7 +262,10 @@ mod tests {
         assert_lacks("xtask", &["parquet", "polars"]);
         let fast_lanes = Build::FastLanes(CORE.map(String::from).into());
         for program in fast_lanes.programs(root()).unwrap() {
-            assert_lacks(&program.package, &["holdfast-api", "hyper", "rustls"]);
+            assert_lacks(
+                &program.package,
+                &["holdfast-api", "hyper", "rustls", "rusqlite"],
+            );
         }
         for program in Build::core().programs(root()).unwrap() {
             let absent = ["holdfast-invoices", "holdfast-links", "age"];

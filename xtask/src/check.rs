@@ -30,7 +30,8 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
-    let checker = cargo::build_standalone(root, "holdfast-hunt", "judge", &[], Output::Text)?;
+    let checker =
+        cargo::build_standalone(root, "holdfast-hunt", "check-history", &[], Output::Text)?;
     let status = Command::new(checker)
         .arg(&arguments.file)
         .arg(&arguments.expect)

@@ -33,7 +33,7 @@ use holdfast_sim::{
     full::World,
     plan::Plan,
 };
-use holdfast_worker::{Run, machine::mismatch};
+use holdfast_worker::{Run, step_log::mismatch};
 use http::{HeaderName, Method};
 use serde_json::{Map, Value, json};
 use std::{

@@ -11,11 +11,12 @@ pub use planted_bugs::BUGS;
 use holdfast_harness::{FullLane, Planted, Scenario};
 use holdfast_kv_fast_lane::{NAME, menu};
 use holdfast_record::{Lane, worker::ScenarioInfo};
+use holdfast_replica_harness::settings;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     plan::{Menu, Plan},
 };
-use holdfast_worker::{Outcome, Run, settings};
+use holdfast_worker::{Outcome, Run};
 
 /// The scenario.
 pub struct RaftKv;

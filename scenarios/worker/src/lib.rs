@@ -7,9 +7,8 @@ mod black_box;
 mod cli;
 mod fast_lane;
 pub mod info;
-pub mod machine;
 pub mod record;
-pub mod settings;
+pub mod step_log;
 
 pub use black_box::BLACK_BOX;
 pub use cli::main;

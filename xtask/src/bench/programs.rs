@@ -11,7 +11,7 @@ const PACKAGES: [&str; 5] = [
     "holdfast-node",
     "holdfast-benches",
     "holdfast-etcd-bench",
-    "holdfast-gnutella-scenario",
+    "holdfast-cluster-scenario",
     "holdfast-search-bench",
 ];
 

@@ -25,6 +25,7 @@ enum Layer {
     Node,
     Fixtures,
     Sim,
+    Observer,
     Hunt,
     Testing,
     Scenarios,
@@ -49,9 +50,10 @@ impl Layer {
             Cluster => above(Base, &[Base, Cluster]),
             Node => above(Cluster, &[Service, Node]),
             Sim => vec![Common, Host, Record],
+            Observer => above(Replication, &[Sim, Record]),
             Hunt => above(Sim, &[Sim, Hunt, Tools]),
-            Testing => above(Node, &[Sim, Hunt, Record, Testing]),
-            Scenarios => above(Node, &[Sim, Hunt, Record, Scenarios]),
+            Testing => above(Node, &[Sim, Observer, Hunt, Record, Testing]),
+            Scenarios => above(Node, &[Sim, Observer, Hunt, Record, Scenarios]),
             Tools => vec![Common, Record, Tools],
         }
     }
@@ -69,7 +71,7 @@ impl Layer {
             "only reports may depend on polars: the code that runs seeds is rebuilt on every edit",
         );
         match self {
-            Sim | Hunt | Testing | Scenarios => &[POLARS],
+            Sim | Observer | Hunt | Testing | Scenarios => &[POLARS],
             Tools => &[MADSIM],
             _ => &[MADSIM, POLARS],
         }

@@ -72,7 +72,7 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     ("engine/node/src/cli/process.rs", "*"),
     ("engine/node/src/main.rs", "*"),
     // Batch prediction works on the user's own files, from the command line; no simulation runs it.
-    ("engine/services/models/predict/src/files.rs", "*"),
+    ("engine/services/models/cli/src/batch/files.rs", "*"),
     // Hyper's timer trait uses `Instant`, which needs an anchor in the host's time.
     ("engine/http/src/rt.rs", "Instant::now"),
     // Checks a shared library before the system's loader reads it; no simulation runs it.
@@ -95,11 +95,9 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     // Runs many simulations in parallel, each of which needs its own thread anyway.
     ("sim/src/first.rs", "std::thread"),
     // Setup and reporting around a seed search, which run outside the simulation.
-    ("sim/runner/src/found.rs", "std::fs"),
-    ("sim/runner/src/child.rs", "*"),
-    ("sim/hunt/src/hunt.rs", "*"),
-    ("sim/runner/src/search.rs", "*"),
-    ("sim/hunt/src/watched.rs", "*"),
+    ("sim/testing/src/found.rs", "std::fs"),
+    ("sim/src/runner/child.rs", "*"),
+    ("sim/src/runner/mod.rs", "Instant::now"),
     ("sim/hunt/src/bin", "*"),
     // Runs users' code on threads with a simulated clock, and searches for a failing seed around it.
     ("sim/os", "*"),
@@ -120,7 +118,7 @@ const EXEMPTIONS: &[(&str, &str)] = &[
     // Runs real processes.
     ("scenarios/src/bin", "*"),
     // Reads its own peak memory usage after the simulation.
-    ("scenarios/gnutella/src/bin", "std::fs"),
+    ("scenarios/cluster/src/bin", "std::fs"),
     // The benchmarks measure real time on a real disk.
     ("scenarios/benches", "*"),
 ];

@@ -2,9 +2,11 @@
 
 use super::outcome::{COVERAGE, OVERVIEW, Outcome};
 use super::{brief, coverage, junit};
-use crate::XtaskError;
+use crate::{Output, XtaskError, cargo};
 use holdfast_record::Lane;
 use holdfast_reports::summary;
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 impl Outcome {
@@ -27,8 +29,6 @@ impl Outcome {
             .map(|record| serde_json::to_string(record).expect("records have string keys") + "\n");
         let lines: String = lines.collect();
         self.directory.write("records.jsonl", lines.as_bytes())?;
-        let parquet = self.directory.path("records.parquet");
-        holdfast_reports::frame::write_parquet(&self.records, &parquet)?;
         let summary = crate::json(&self) + "\n";
         self.directory.write("summary.json", summary.as_bytes())?;
         let junit = junit::xml(&self).map_err(XtaskError::io("write JUnit XML"))?;
@@ -36,5 +36,20 @@ impl Outcome {
         let overview = brief::overview(&self);
         self.directory.write(OVERVIEW, overview.as_bytes())?;
         Ok(self)
+    }
+
+    /// Writes the records as Parquet too. That is a separate program, so that the first results do not wait for its library.
+    pub(super) fn write_parquet(&self, root: &Path, output: Output) -> Result<(), XtaskError> {
+        let options = [
+            "--package",
+            cargo::FEATURES,
+            "--no-default-features",
+            "--features=holdfast-reports/parquet",
+        ];
+        let program =
+            cargo::build_standalone(root, "holdfast-reports", "write-parquet", &options, output)?;
+        let files = ["records.jsonl", "records.parquet"].map(|name| self.directory.path(name));
+        crate::stdout_of(Command::new(program).args(files))?;
+        Ok(())
     }
 }

@@ -60,7 +60,9 @@ pub(super) fn write_manifest(
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let outcome = merge(root, &arguments.directories)?;
-    match Output::of(arguments.json) {
+    let output = Output::of(arguments.json);
+    outcome.write_parquet(root, output)?;
+    match output {
         Output::Json => println!("{}", crate::json(&outcome)),
         Output::Text => print!("{}", outcome.brief()),
     }

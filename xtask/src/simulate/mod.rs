@@ -213,6 +213,7 @@ pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     }
 
     let outcome = build_and_run(root, &arguments)?;
+    outcome.write_parquet(root, output)?;
     match output {
         Output::Json => println!("{}", crate::json(&outcome)),
         Output::Text if arguments.tables => print!("{outcome}"),

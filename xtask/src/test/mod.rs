@@ -146,10 +146,7 @@ fn install(
 /// Runs the command.
 pub fn run(root: &Path, arguments: &Arguments) -> Result<Verdict, XtaskError> {
     let output = Output::of(arguments.json);
-    let (core, mut rest) = Selection::stages(root, &arguments.package)?;
-    if arguments.core {
-        rest.packages.clear();
-    }
+    let (core, mut rest) = Selection::stages(root, arguments)?;
     let left_out = LeftOut::new(root, arguments)?;
     if arguments.package.is_empty() {
         rest.packages.retain(|package| {

@@ -1,5 +1,6 @@
 //! Selects packages, builds their test binaries, and lists the tests in them.
 
+use super::Arguments;
 use crate::{Output, XtaskError, cargo, lint, tools};
 use cargo_metadata::{MetadataCommand, Package, TargetKind};
 use std::path::{Path, PathBuf};
@@ -21,7 +22,7 @@ const TEST_WRAPPER: &str = "xtask/test-wrapper.sh";
 pub struct Selection<'a> {
     pub root: &'a Path,
     pub packages: Vec<Package>,
-    /// Cargo's options for features. The core uses those of the first `simulate`, to reuse its artefacts.
+    /// Cargo's options for features. A run of only the core uses those of the first `simulate`, to reuse its artefacts.
     features: &'static [&'static str],
 }
 
@@ -34,8 +35,9 @@ pub struct Program {
 }
 
 impl<'a> Selection<'a> {
-    /// Selects the packages with these names, or all if there are none. Returns those of the core, and the others.
-    pub fn stages(root: &'a Path, names: &[String]) -> Result<(Self, Self), XtaskError> {
+    /// Selects the packages that are named, or else all. Returns those of the core, and the others.
+    pub fn stages(root: &'a Path, arguments: &Arguments) -> Result<(Self, Self), XtaskError> {
+        let names = &arguments.package;
         let mut command = MetadataCommand::new();
         let metadata = command
             .manifest_path(root.join("Cargo.toml"))
@@ -53,18 +55,25 @@ impl<'a> Selection<'a> {
         }
         packages.retain(|package| names.is_empty() || names.contains(&package.name));
 
-        let (first, second) = packages
+        let (first, mut second): (Vec<_>, Vec<_>) = packages
             .into_iter()
             .partition(|package| core.contains(&package.name.as_str()));
-        let select = |packages, features| Selection {
+        if arguments.core {
+            second.clear();
+        }
+
+        // Two stages with different features would compile the cluster and its dependents twice.
+        let features: &[&str] = if second.is_empty() {
+            &["--no-default-features"]
+        } else {
+            &[]
+        };
+        let select = |packages| Selection {
             root,
             packages,
             features,
         };
-        Ok((
-            select(first, &["--no-default-features"]),
-            select(second, &[]),
-        ))
+        Ok((select(first), select(second)))
     }
 
     pub fn needs_engine(&self) -> bool {

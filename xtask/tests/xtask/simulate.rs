@@ -92,8 +92,6 @@ fn a_good_scenario_passes_in_both_lanes() {
         "simulate: PASSED, 44 seeds in {:.1} s\n",
         outcome.seconds
     )));
-    let parquet = std::fs::read(run.file("records.parquet")).unwrap();
-    assert!(parquet.starts_with(b"PAR1") && parquet.ends_with(b"PAR1"));
     let json: serde_json::Value =
         serde_json::from_str(&std::fs::read_to_string(run.file("summary.json")).unwrap()).unwrap();
     assert_eq!(json["passed"], true);

@@ -10,6 +10,7 @@ use holdfast_ledger_service::{
         OpenRequest, PostingReply, TransactionRequest, is_of_closed_period,
     },
 };
+use holdfast_ledger_state::LATE_SUFFIXES;
 use holdfast_money::{Currency, Date};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -35,7 +36,7 @@ pub(crate) struct Entries {
 
 /// The suffixes of the ids under which an entry may be booked. An entry that is dated in a closed period gets the next one,
 /// and the first open day. The last is needed if that day is closed too, between the description and the transfers.
-const SUFFIXES: [&str; 3] = ["", api::LATE_SUFFIXES[0], api::LATE_SUFFIXES[1]];
+const SUFFIXES: [&str; 3] = ["", LATE_SUFFIXES[0], LATE_SUFFIXES[1]];
 
 fn ids_of(id: &str) -> [String; SUFFIXES.len()] {
     SUFFIXES.map(|suffix| format!("{id}{suffix}"))

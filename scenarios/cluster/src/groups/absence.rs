@@ -11,8 +11,8 @@ use holdfast_harness::{
     expect::Checked,
 };
 use holdfast_replica::{GroupCommand, MemberRole, Rejection, RequestError};
+use holdfast_replica_harness::settings::choose;
 use holdfast_sim::draw::SeededRng;
-use holdfast_worker::settings::choose;
 
 /// The number of concurrent writes.
 const BURST: u64 = 16;

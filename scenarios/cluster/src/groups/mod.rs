@@ -20,12 +20,13 @@ use holdfast_host::{BoxFuture, Host};
 use holdfast_kv_core::{KeyRange, Kv, KvCommand, Put, RangeLimits};
 use holdfast_record::worker::ScenarioInfo;
 use holdfast_replica::{Consistency, Outcome as Applied, ReplicaHandle};
+use holdfast_replica_harness::settings::choose;
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use holdfast_worker::{info::describe, settings::choose};
+use holdfast_worker::info::describe;
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,

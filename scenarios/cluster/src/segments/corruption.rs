@@ -2,8 +2,8 @@
 
 use super::{STORE, World, short};
 use holdfast_host::{Disk, OpenMode};
+use holdfast_replica_harness::machine::{Machine, Stop};
 use holdfast_segments::{Segments, SegmentsError};
-use holdfast_worker::machine::{Machine, Stop};
 use std::path::Path;
 
 impl World {

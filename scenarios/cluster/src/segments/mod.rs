@@ -11,6 +11,7 @@ use holdfast_record::{
     Lane,
     worker::{LaneInfo, ScenarioInfo},
 };
+use holdfast_replica_harness::machine::{Machine, Stop, Workload};
 use holdfast_segments::{Manifest, Options, Segment, Segments, SegmentsError, Version};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
@@ -19,8 +20,8 @@ use holdfast_sim::{
 };
 use holdfast_worker::{
     Outcome, Run,
-    machine::{Machine, Stop, Workload, abbreviate, mismatch},
     record::cpu_ns,
+    step_log::{abbreviate, mismatch},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -12,6 +12,7 @@ use holdfast_columnar::{
 use holdfast_columns::Tables;
 use holdfast_host::UnixTime;
 use holdfast_replica::{DiskCommand, DiskMachine};
+use holdfast_replica_harness::machine::{Machine, Stop, Workload};
 use holdfast_sim::{
     disk::SimDisk,
     draw::{Domain, SeededRng},
@@ -19,11 +20,7 @@ use holdfast_sim::{
     steps::Steps,
 };
 use holdfast_sql::{ErrorKind, Moment, Table, Value};
-use holdfast_worker::{
-    Outcome, Run,
-    machine::{Machine, Stop, Workload},
-    record::cpu_ns,
-};
+use holdfast_worker::{Outcome, Run, record::cpu_ns};
 use std::path::Path;
 
 pub(super) const MARKS: &[&str] = &[

@@ -10,7 +10,7 @@ use holdfast_columns::api::ChangeReply;
 use holdfast_harness::{FullLane, client::TestClient, cluster, events::EventMenu};
 use holdfast_node::config::EngineConfig;
 use holdfast_sim::full::World;
-use holdfast_worker::machine::mismatch;
+use holdfast_worker::step_log::mismatch;
 use std::collections::BTreeMap;
 
 pub(super) const MARKS: &[&str] = &[

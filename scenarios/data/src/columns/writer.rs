@@ -5,8 +5,9 @@ use super::{
     model::{COLUMNS, Filter, Row, State, add_column, draw_value, name, run_query},
 };
 use holdfast_columnar::{Command, Done, Draft, Inserted, Key, Packer, Schema, Step};
+use holdfast_replica_harness::machine::{Machine, Stop};
 use holdfast_sql::{Batch, ErrorKind, Name, Value};
-use holdfast_worker::machine::{Machine, Stop, abbreviate};
+use holdfast_worker::step_log::abbreviate;
 
 /// The time for which an idempotency key is kept.
 const DAY_NS: u64 = 86_400_000_000_000;

@@ -6,7 +6,7 @@ use holdfast_events::format_time;
 use holdfast_experiment::Report;
 use holdfast_harness::client::TestClient;
 use holdfast_sim::draw::SeededRng;
-use holdfast_worker::machine::mismatch;
+use holdfast_worker::step_log::mismatch;
 use serde_json::json;
 use std::collections::BTreeMap;
 

@@ -11,6 +11,7 @@ use holdfast_fulltext::{
 };
 use holdfast_host::{Disk, UnixTime, read_file};
 use holdfast_replica::{DiskCommand, DiskMachine};
+use holdfast_replica_harness::machine::{Machine, Stop, Workload};
 use holdfast_search::{Indexes, IndexesOptions};
 use holdfast_sim::{
     disk::SimDisk,
@@ -21,8 +22,8 @@ use holdfast_sim::{
 };
 use holdfast_worker::{
     Outcome, Run,
-    machine::{Machine, Stop, Workload, abbreviate, mismatch},
     record::cpu_ns,
+    step_log::{abbreviate, mismatch},
 };
 use std::path::Path;
 

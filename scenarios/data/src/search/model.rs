@@ -1,7 +1,7 @@
 //! The reference model: documents, queries, and results computed by a scan. It shares no code with the index.
 
 use holdfast_sim::draw::SeededRng;
-use holdfast_worker::machine::{abbreviate, mismatch};
+use holdfast_worker::step_log::{abbreviate, mismatch};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fmt};
 

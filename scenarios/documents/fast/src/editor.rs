@@ -2,7 +2,7 @@
 
 use holdfast_crdt::{Anchor, Any, Content, Document, Edit, EditError, TypeRef};
 use holdfast_sim::{check::Violation, draw::SeededRng};
-use holdfast_worker::machine::{StepLog, mismatch};
+use holdfast_worker::step_log::{StepLog, mismatch};
 use serde_json::{Value, json};
 use std::{fmt::Debug, ops::Range};
 

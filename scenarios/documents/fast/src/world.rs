@@ -19,7 +19,7 @@ use holdfast_sim::{
     steps::Steps,
     trace::Trace,
 };
-use holdfast_worker::{Run, machine::StepLog, record::Stepped};
+use holdfast_worker::{Run, record::Stepped, step_log::StepLog};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

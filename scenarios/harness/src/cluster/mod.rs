@@ -23,6 +23,7 @@ pub use process::{Lifecycle, Process, start_processes};
 use holdfast_cluster::{Catalog, config::Config};
 use holdfast_kv_core::Kv;
 use holdfast_replica::ReplicaHandle;
+use holdfast_replica_harness::settings::Chosen;
 use holdfast_runtime::{Hooks, Node, NodeConfig};
 use holdfast_secrets::api_key::ApiKey;
 use holdfast_sim::{
@@ -31,7 +32,6 @@ use holdfast_sim::{
     plan::{Action, FaultKind, Menu, NetworkProfile, Plan, Recipe, SwarmOption},
 };
 use holdfast_tables::TablesHandle;
-use holdfast_worker::settings::Chosen;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use std::{
     collections::BTreeMap,

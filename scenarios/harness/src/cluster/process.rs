@@ -8,13 +8,13 @@ use holdfast_host::{
     race::{First, first},
 };
 use holdfast_observer::{Onlooker, observer};
+use holdfast_replica_harness::settings::choose;
 use holdfast_runtime::{Hooks, LaunchFailure, Node, NodeConfig};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
     plan::{Action, Event, MemberFault},
 };
-use holdfast_worker::settings::choose;
 use std::{convert::Infallible, fmt::Display, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 

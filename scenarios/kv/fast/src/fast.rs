@@ -15,12 +15,12 @@ use bytes::Bytes;
 use holdfast_kv_core::{KeyRange, Kv, KvCommand, KvError, KvOutcome};
 use holdfast_record::{SeedRecord, Timeline};
 use holdfast_replica::Consistency;
+use holdfast_replica_harness::settings::{Chosen, WATCH_LIMIT, choose};
 use holdfast_sim::{
     check::{Violation, panics::without_panic},
     draw::{Domain, SeededRng},
     plan::{Plan, SwarmOption},
 };
-use holdfast_worker::settings::{Chosen, WATCH_LIMIT, choose};
 use std::{fmt, num::NonZeroU64};
 
 const MS: u64 = 1_000_000;

@@ -1,7 +1,8 @@
 //! A worker with only the fast lane of `raft-kv`.
 
 use holdfast_kv_fast_lane::{info, menu, run};
-use holdfast_worker::{FastLane, settings};
+use holdfast_replica_harness::settings;
+use holdfast_worker::FastLane;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -8,8 +8,8 @@ use holdfast_kv_core::{
     RangeLimits, Step, StepOutcome, Txn,
 };
 use holdfast_replica::Outcome;
+use holdfast_replica_harness::settings::Lengths;
 use holdfast_sim::draw::{Domain, SeededRng};
-use holdfast_worker::settings::Lengths;
 use std::collections::BTreeMap;
 
 /// The number of digits in a key and in a value. Every call is encoded and decoded in this form, so the four functions

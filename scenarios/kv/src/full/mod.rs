@@ -26,16 +26,14 @@ use holdfast_kv_fast_lane::{
 };
 use holdfast_record::Lane;
 use holdfast_replica::{StartError, StoreError};
+use holdfast_replica_harness::settings::{Chosen, Lengths, choose};
 use holdfast_runtime::{Hooks, LaunchFailure, NodeConfig};
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
     full::World,
 };
-use holdfast_worker::{
-    Run,
-    settings::{Chosen, Lengths, choose},
-};
+use holdfast_worker::Run;
 use shared::{SharedState, Watched};
 use std::{sync::atomic::Ordering, time::Duration};
 use workload::{keep_compacting, run_client, watch};

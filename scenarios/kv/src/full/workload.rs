@@ -15,12 +15,12 @@ use holdfast_kv_fast_lane::{
     workload::{Generator, is_command},
 };
 use holdfast_record::{PlannedCall, TimelineEvent};
+use holdfast_replica_harness::settings::{Chosen, Lengths};
 use holdfast_runtime::NodeConfig;
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     plan::Calls,
 };
-use holdfast_worker::settings::{Chosen, Lengths};
 use std::{ops::Range, time::Duration};
 
 /// A client's mean delay between calls. Including latency, this gives about 100 calls per second in total.

@@ -10,13 +10,13 @@ use crate::{
     sessions::Sessions,
 };
 use holdfast_ledger_books::{Books, BooksOptions};
+use holdfast_replica_harness::machine::Machine;
 use holdfast_sim::{
     disk::DiskFault,
     draw::{Domain, SeededRng},
     plan::{DiskProfile, Plan},
     steps::Steps,
 };
-use holdfast_worker::machine::Machine;
 use std::{collections::BTreeMap, path::PathBuf};
 
 const IDENTITY: u64 = 7;

@@ -9,7 +9,7 @@ use holdfast_harness::client::TestClient;
 use holdfast_inference::{Parameter, Reply, rest::read_examples};
 use holdfast_models::api::Logged;
 use holdfast_tensor::Tensor;
-use holdfast_worker::machine::mismatch;
+use holdfast_worker::step_log::mismatch;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::{

@@ -1,14 +1,11 @@
 //! Tokio code without a cluster: time, tasks, crashes and determinism.
 
 use axum::{Router, routing::get};
-use holdfast_testing::{
-    Recipe, Sim, faults_ended, host,
-    net::{TcpListener, TcpStream},
-    note, steps,
-};
+use holdfast_testing::{Recipe, Sim, faults_ended, host, note, steps};
 use std::time::Duration;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, TcpStream},
     sync::mpsc,
     time::{Instant, interval, sleep, timeout},
 };

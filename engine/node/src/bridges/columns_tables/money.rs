@@ -106,7 +106,8 @@ mod bank {
 #[cfg(feature = "invoices")]
 mod invoices {
     use super::{Column, MONEY, OwnTable, Scope, StartContext, Type, day, money, number, paged};
-    use holdfast_invoices::rows::{self, PaymentRow, word};
+    use holdfast_invoices::rows::{self, PaymentRow};
+    use holdfast_invoices_state::store::word;
     use holdfast_invoices_state::types::Summary;
 
     const SCOPE: Scope = Scope::new("invoices:read");

@@ -18,8 +18,8 @@ use holdfast_sim::{
 use holdfast_tables::merge::Entry;
 use holdfast_worker::{
     Outcome, Run,
-    machine::StepLog,
     record::{Stepped, cpu_ns, in_fast_lane},
+    step_log::StepLog,
 };
 use model::{Edit, Model, Seen, WRITES, values_of};
 use node::{Command, Node};

@@ -7,11 +7,11 @@ use crate::groups::{
 use holdfast_host::{BoxFuture, Host, Job, TaskHandle, Tasks, race::first};
 use holdfast_kv_core::Kv;
 use holdfast_replica::{Extras, ReplicaConfig, ReplicaHandle, Settings, StartError};
+use holdfast_replica_harness::settings::choose;
 use holdfast_sim::{
     disk::SimDisk,
     plan::{DiskProfile, Plan},
 };
-use holdfast_worker::settings::choose;
 use std::{
     net::SocketAddr,
     path::Path,

@@ -23,7 +23,7 @@ use holdfast_sim::{
     draw::{Domain, SeededRng},
     full::World,
 };
-use holdfast_worker::{info::describe, machine::mismatch};
+use holdfast_worker::{info::describe, step_log::mismatch};
 use reader::Version;
 use std::{collections::BTreeMap, time::Duration};
 

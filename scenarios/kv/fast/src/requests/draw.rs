@@ -6,11 +6,11 @@ use holdfast_kv_core::{
     Compare, CompareWith, Comparison, Delete, KeyRange, KvCommand, Put, RangeRead, Step, Txn,
 };
 use holdfast_replica::MAX_CACHED_OUTCOME;
+use holdfast_replica_harness::settings::{Chosen, Lengths};
 use holdfast_sim::{
     draw::{Domain, SeededRng},
     plan::Plan,
 };
-use holdfast_worker::settings::{Chosen, Lengths};
 
 /// Keys that are prefixes and successors of each other, with bytes that commonly expose ordering bugs.
 const KEYS: [&[u8]; 10] = [

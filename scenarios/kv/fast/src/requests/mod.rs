@@ -17,12 +17,12 @@ use holdfast_kv_core::{
 };
 use holdfast_raft::Entry;
 use holdfast_replica::{Consistency, Envelope, Outcome, Target};
+use holdfast_replica_harness::settings::Chosen;
 use holdfast_sim::{
     check::Violation,
     draw::{Domain, SeededRng},
     plan::Plan,
 };
-use holdfast_worker::settings::Chosen;
 use std::collections::BTreeMap;
 
 /// A client request.

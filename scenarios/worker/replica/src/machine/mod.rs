@@ -1,15 +1,9 @@
 //! A machine with one process and one disk, which can lose power at any disk operation.
 
-mod log;
 mod workload;
 
-pub use log::{StepLog, abbreviate, mismatch};
 pub use workload::{Stop, Workload};
 
-use crate::{
-    Outcome,
-    record::{Stepped, in_fast_lane},
-};
 use holdfast_host::{UnixTime, write_durably};
 use holdfast_planted::select;
 use holdfast_record::TimelineEvent;
@@ -21,6 +15,11 @@ use holdfast_sim::{
     marks::Marks,
     plan::{DiskProfile, Plan},
     trace::Trace,
+};
+use holdfast_worker::{
+    Outcome,
+    record::{Stepped, in_fast_lane},
+    step_log::StepLog,
 };
 use std::path::Path;
 
@@ -138,7 +137,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Records the result of the run. `began` is the [CPU time](crate::record::cpu_ns) at its start.
+    /// Records the result of the run. `began` is the [CPU time](holdfast_worker::record::cpu_ns) at its start.
     pub fn finish(
         mut self,
         plan: &Plan,
