@@ -26,5 +26,5 @@ pub use number::{Mark, Numeral, currency_sign, is_code, is_gap, is_minus, is_mis
 pub use options::Options;
 pub use rows::{MAX_ROW_BYTES, Reader, Row, Rows};
 pub use split::{Cell, Extent, Form, Splitter, Stop, is_blank, line_breaks, trim};
-pub use unpack::{decode, is_archive, is_packed, open, peek, read, unpack};
+pub use unpack::{decode, is_archive, is_packed, open, peek, read, read_as, unpack};
 pub use write::{Quoting, RowWriter, write_cell};

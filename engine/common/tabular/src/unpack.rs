@@ -6,7 +6,7 @@ use crate::{
     workbook,
 };
 use flate2::read::MultiGzDecoder;
-use holdfast_text::{Encoding, Window};
+use holdfast_text::{Charset, Encoding, Window};
 use std::io::{self, Cursor, Read};
 use zip::ZipArchive;
 
@@ -20,13 +20,19 @@ pub fn open<'a>(source: impl Read + 'a, options: &Options) -> Result<Window<'a>,
 }
 
 /// Unpacks and decodes a file in memory.
-pub fn read(mut bytes: Vec<u8>, options: &Options) -> Result<String, Error> {
+pub fn read(bytes: Vec<u8>, options: &Options) -> Result<String, Error> {
+    read_as(bytes, options, Charset::Detect)
+}
+
+/// Like [`read`], with `charset` for a file whose encoding is not in `options`.
+pub fn read_as(mut bytes: Vec<u8>, options: &Options, charset: Charset) -> Result<String, Error> {
     if is_packed(&bytes) || options.sheet.is_some() {
         let packed = std::mem::take(&mut bytes);
         unpack(&packed[..], options)?.read_to_end(&mut bytes)?;
     }
     reject_other_formats(&bytes)?;
-    Ok(holdfast_text::decode_owned(bytes, options.encoding.into())?)
+    let charset = options.encoding.map_or(charset, Charset::Exact);
+    Ok(holdfast_text::decode_owned(bytes, charset)?)
 }
 
 /// Decodes a stream that is already unpacked.

@@ -51,7 +51,8 @@ impl Sample<'_> {
         valid > invalid
     }
 
-    fn is_utf8(self) -> bool {
+    /// Returns whether the sample is valid UTF-8, apart from a character that its end truncates.
+    pub fn is_utf8(self) -> bool {
         match str::from_utf8(self.bytes) {
             Ok(_) => true,
             Err(error) => !self.is_last && error.error_len().is_none(),

@@ -1,7 +1,7 @@
 //! Converts bytes to text.
 
 use crate::detect::{Sample, detect};
-use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::borrow::Cow;
 
 /// What the caller knows about the encoding of some bytes.
@@ -11,6 +11,9 @@ pub enum Charset {
     Utf8,
     /// Unknown. A byte order mark decides, or else the content.
     Detect,
+    /// UTF-8 or else Windows-1252, unless there is a byte order mark. For bank files: their text identifies stored lines, so
+    /// a line must not be read differently in a file with other neighbours.
+    Western,
     /// The encoding that a user or a document declares.
     Exact(&'static Encoding),
 }
@@ -87,6 +90,7 @@ pub fn decode_lossy(bytes: &[u8], charset: Charset) -> Decoded<'_> {
         (Some((marked, _)), _) => marked,
         (None, Charset::Utf8) => UTF_8,
         (None, Charset::Detect) => detect(Sample::of(bytes, false)),
+        (None, Charset::Western) => western(Sample::of(bytes, false)),
         (None, Charset::Exact(encoding)) => encoding,
     };
     let (text, had_errors) = encoding.decode_with_bom_removal(bytes);
@@ -97,10 +101,19 @@ pub fn decode_lossy(bytes: &[u8], charset: Charset) -> Decoded<'_> {
     }
 }
 
+fn western(sample: Sample<'_>) -> &'static Encoding {
+    if sample.is_utf8() || sample.is_mostly_utf8() {
+        UTF_8
+    } else {
+        WINDOWS_1252
+    }
+}
+
 /// A decoder that works block by block.
 pub(crate) struct Decoder {
     /// `None` while the encoding is undeclared, and all bytes have been ASCII.
     inner: Option<encoding_rs::Decoder>,
+    charset: Charset,
     /// The number of line feeds so far.
     lines: u64,
     /// The detected encoding, unless it is UTF-8.
@@ -122,7 +135,7 @@ impl Decoder {
             }
             (Some(marked), _) => Some(marked),
             (None, Charset::Exact(declared)) => Some(declared),
-            (None, Charset::Utf8 | Charset::Detect) => {
+            (None, Charset::Utf8 | Charset::Detect | Charset::Western) => {
                 // Zero bytes are valid in every encoding, so decoding would succeed with the wrong text.
                 if begin.iter().take(4).any(|byte| *byte == 0) {
                     return Err(DecodeError::ZeroByte);
@@ -133,6 +146,7 @@ impl Decoder {
 
         let decoder = Decoder {
             inner: encoding.map(Encoding::new_decoder_without_bom_handling),
+            charset,
             lines: 0,
             guessed: None,
         };
@@ -157,7 +171,11 @@ impl Decoder {
     ) -> Result<(), DecodeError> {
         if self.inner.is_none() && !block.is_ascii() {
             let sample = Sample::of(block, is_last);
-            let mut encoding = detect(sample);
+            let mut encoding = if self.charset == Charset::Western {
+                western(sample)
+            } else {
+                detect(sample)
+            };
             if encoding.is_single_byte() && sample.is_mostly_utf8() {
                 // No encoding fits the whole file. This reports the first line that is not UTF-8.
                 encoding = UTF_8;
@@ -184,7 +202,7 @@ impl Decoder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use encoding_rs::{EUC_JP, GBK, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
+    use encoding_rs::{EUC_JP, GBK, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251};
 
     #[track_caller]
     fn assert_detected(encoding: &'static Encoding, text: &str) {
@@ -237,6 +255,34 @@ mod tests {
         for encoding in [SHIFT_JIS, EUC_JP] {
             assert_detected(encoding, "これは日本語のページです。");
         }
+    }
+
+    #[test]
+    fn a_western_line_does_not_depend_on_the_rest_of_its_file() {
+        let (prose, ..) = WINDOWS_1250.encode("Zażółć gęślą jaźń, Łódź");
+        for rest in [&b""[..], &prose] {
+            let file = [b"\xA3ukasz\n", rest].concat();
+            assert!(
+                decode(&file, Charset::Western)
+                    .unwrap()
+                    .starts_with("£ukasz\n")
+            );
+            assert!(
+                decode_lossy(&file, Charset::Western)
+                    .text
+                    .starts_with("£ukasz\n")
+            );
+        }
+        assert_eq!(
+            decode("Łukasz".as_bytes(), Charset::Western).as_deref(),
+            Ok("Łukasz")
+        );
+
+        let mixed = ["Jürgen\nMüller\n".as_bytes(), b"K\xF6ln\n"].concat();
+        assert_eq!(
+            decode(&mixed, Charset::Western),
+            Err(DecodeError::Invalid(3, UTF_8))
+        );
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
 }
 
 /// Decodes a file whose declaration may be wrong. Valid UTF-8 is read as such. Otherwise a declared legacy encoding
-/// applies, or else the detected one.
+/// applies, or else Windows-1252.
 pub fn decode_lenient(bytes: &[u8]) -> Cow<'_, str> {
     let charset = if let Some(encoding) = unicode_encoding(bytes) {
         Charset::Exact(encoding)
@@ -36,7 +36,8 @@ pub fn decode_lenient(bytes: &[u8]) -> Cow<'_, str> {
         Charset::Utf8
     } else {
         let declared = declared_encoding(bytes).ok();
-        declared.filter(|encoding| *encoding != UTF_8).into()
+        let declared = declared.filter(|encoding| *encoding != UTF_8);
+        declared.map_or(Charset::Western, Charset::Exact)
     };
     normalize_line_ends(decode_lossy(bytes, charset).text)
 }

@@ -134,7 +134,7 @@ impl TablesHandle {
     /// commands are applied by the rules of that version.
     ///
     /// # Errors
-    /// Returns [`CallError::NotUpgraded`] while any member may be older.
+    /// Fails like [`require`](Self::require), or if there is no quorum.
     pub async fn record_version(&self) -> Result<(), CallError> {
         self.require(DATA_VERSION).await?;
         if self.required_version().await? < DATA_VERSION {

@@ -5,6 +5,8 @@ use holdfast_testing::{
     client::{Call, Client, ClientConfig, ClientError, Condition, Effect, wire},
 };
 
-const _: fn(Simulation, fn(&mut Sim)) -> Result<Option<Found>, RunError> = Simulation::search;
+type SearchResult = Result<Option<Found>, RunError>;
+
+const _: fn(Simulation, fn(&mut Sim)) -> SearchResult = Simulation::search;
 const _: fn(Client, ClientConfig, ClientError, Call, Effect, Condition, wire::Consistency) =
     |_, _, _, _, _, _, _| {};

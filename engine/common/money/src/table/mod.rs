@@ -95,6 +95,8 @@ pub struct Shape {
     pub header: &'static str,
     /// The maximum number of lines.
     pub max_lines: usize,
+    /// The charset of a file whose encoding is not in the options.
+    pub charset: holdfast_text::Charset,
 }
 
 impl Shape {
@@ -123,7 +125,8 @@ impl Table {
     /// Mapped columns are renamed to their field names in the header.
     pub fn read(bytes: &[u8], shape: &Shape, options: &Options) -> Result<Table, SheetError> {
         let limit = (shape.max_lines + MAX_OTHER_ROWS) * MAX_LINE_BYTES;
-        let text = holdfast_tabular::read(bytes.to_vec(), &options.with_limit(limit as u64))?;
+        let limited = options.with_limit(limit as u64);
+        let text = holdfast_tabular::read_as(bytes.to_vec(), &limited, shape.charset)?;
         // Concatenated files contain additional byte order marks.
         let text = text
             .replace("\r\n", "\n")

@@ -34,5 +34,6 @@ mod readme;
 mod released;
 mod schemathesis;
 mod service;
+mod stopped_cluster;
 mod tasks;
 mod telemetry;

@@ -9,10 +9,6 @@ const MAX_ATTEMPTS: u32 = 3;
 
 #[test]
 fn compatibility_guarantees_of_released_versions_hold() {
-    // It guards stored data, so `--since` never leaves it out.
-    if holdfast_fixtures::suite_left_out("released") {
-        return;
-    }
     let Some(check) = holdfast_fixtures::public("released/check.py") else {
         return;
     };
@@ -35,7 +31,7 @@ fn compatibility_guarantees_of_released_versions_hold() {
     };
     assert!(status.success(), "{report}");
     assert!(
-        report.contains("0 broken promises in versions 1, 16, 28"),
+        report.contains("0 broken promises in versions 1, 16, 28, 32"),
         "{report}"
     );
 }

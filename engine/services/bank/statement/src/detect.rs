@@ -3,7 +3,7 @@
 use crate::{
     File, MAX_TEXT, Options, StatementError, bai2, camt, csv, mt940, ofx, values::truncate,
 };
-use holdfast_text::{Charset, decode_lossy};
+use holdfast_text::{Charset, decode, is_invisible};
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The number of bytes that identify a format.
@@ -31,8 +31,9 @@ pub(crate) enum Kind {
 
 impl Kind {
     pub fn of(bytes: &[u8]) -> Kind {
-        let head = decode_lossy(&bytes[..bytes.len().min(HEAD_BYTES)], Charset::Detect).text;
-        let head = head.trim_start();
+        // This also reads XML in UTF-16 without a byte order mark.
+        let head = holdfast_xml::decode_lenient(&bytes[..bytes.len().min(HEAD_BYTES)]);
+        let head = head.trim_start_matches(|c: char| c.is_whitespace() || is_invisible(c));
         if head.starts_with("OFXHEADER") {
             Kind::Ofx
         } else if head.starts_with('<') {
@@ -68,12 +69,12 @@ impl Kind {
 }
 
 pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<File, StatementError> {
-    let text = || decode_lossy(bytes, Charset::Detect).text;
+    let text = || decode(bytes, Charset::Western);
     let mut file = match Kind::of(bytes) {
         Kind::Camt | Kind::OtherXml => camt::read(bytes, options)?,
-        Kind::Mt940 => mt940::read(&text(), options)?,
-        Kind::Bai2 => bai2::read(&text())?,
-        Kind::Ofx => ofx::read(&text(), options)?,
+        Kind::Mt940 => mt940::read(&text()?, options)?,
+        Kind::Bai2 => bai2::read(&text()?)?,
+        Kind::Ofx => ofx::read(&text()?, options)?,
         Kind::Other => csv::read(bytes, options)?,
     };
 

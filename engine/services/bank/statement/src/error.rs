@@ -20,6 +20,9 @@ pub enum StatementError {
         /// The cause and the expected input.
         cause: String,
     },
+    /// An MT940, BAI2 or OFX file is not text in one encoding.
+    #[error(transparent)]
+    Encoding(#[from] holdfast_text::DecodeError),
     /// A file in any other format is invalid as a table.
     #[error(transparent)]
     Table(#[from] SheetError),

@@ -68,9 +68,9 @@ impl TableService for Documents {
         }
         // Versions keep their order, which decides which automatic ones are deleted first.
         let versions = change.execute(
-            "UPDATE document_versions SET saved_at = ?1 - future.age FROM (
-                 SELECT name, version, row_number() OVER (PARTITION BY name ORDER BY saved_at DESC, version DESC) AS age
-                 FROM document_versions WHERE saved_at > ?1) AS future
+            "UPDATE document_versions SET kept_at = ?1 - future.age FROM (
+                 SELECT name, version, row_number() OVER (PARTITION BY name ORDER BY kept_at DESC, version DESC) AS age
+                 FROM document_versions WHERE kept_at > ?1) AS future
              WHERE document_versions.name = future.name AND document_versions.version = future.version",
             now,
         )?;

@@ -106,7 +106,7 @@ pub(crate) fn keep_unmerged(
         .chain(updates.iter().copied());
     let state = merge_updates(all).expect("the accepting node has decoded each update");
     change.execute(
-        "INSERT OR REPLACE INTO document_versions (name, version, saved_at, state) VALUES (?1, ?2, ?3, ?4)",
+        "INSERT OR REPLACE INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
         params![name, version, change.time().as_nanos().cast_signed(), state],
     )?;
     tracing::warn!(
@@ -132,7 +132,7 @@ fn insert(
 ) -> Result<(), SqlError> {
     let state = document.decode().encode(&StateVector::default());
     change.execute(
-        "INSERT INTO document_versions (name, version, saved_at, state) VALUES (?1, ?2, ?3, ?4)",
+        "INSERT INTO document_versions (name, version, kept_at, state) VALUES (?1, ?2, ?3, ?4)",
         params![name, version, change.time().as_nanos() as i64, state],
     )?;
     if is_active(**change, SERVICE_NAME)? {
@@ -173,9 +173,9 @@ pub(crate) fn forget(
 /// Lists the versions of a document, oldest first.
 pub fn list(reader: Reader<'_>, name: &str) -> Result<Vec<Version>, SqlError> {
     let sql =
-        "SELECT version, saved_at, length(state), coalesce(is_automatic, 0), coalesce(authors, '[]')
+        "SELECT version, kept_at, length(state), coalesce(is_automatic, 0), coalesce(authors, '[]')
                FROM document_versions LEFT JOIN document_history USING (name, version)
-               WHERE name = ?1 ORDER BY saved_at, version";
+               WHERE name = ?1 ORDER BY kept_at, version";
     reader.all(sql, [name], |row| {
         Ok(Version {
             version: row.get(0)?,

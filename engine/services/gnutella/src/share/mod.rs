@@ -172,7 +172,7 @@ pub fn check_directories(
 ) -> Vec<String> {
     let failure = |root: &PathBuf| {
         Some(format!(
-            "gnutella.directories: {} cannot be shared: {}",
+            "gnutella.folders: {} cannot be shared: {}",
             root.display(),
             check_root(disk, root, private_signs).err()?
         ))

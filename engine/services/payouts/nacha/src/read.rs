@@ -7,11 +7,11 @@ use crate::{
     rules,
     totals::Totals,
 };
-use holdfast_text::{Charset, decode_lossy};
+use holdfast_text::{Charset, decode, decode_lossy};
 
 /// Returns true if the first record looks like ACH. The file may still be invalid.
 pub fn is_nacha(bytes: &[u8]) -> bool {
-    let start = decode_lossy(&bytes[..bytes.len().min(1024)], Charset::Detect).text;
+    let start = decode_lossy(&bytes[..bytes.len().min(1024)], Charset::Western).text;
     lines::split(&start).next().is_some_and(|(line, text)| {
         let record = Record::new(line, text, "");
         let digits = |first, last| is_digits(record.columns(first, last));
@@ -33,7 +33,12 @@ pub fn is_nacha(bytes: &[u8]) -> bool {
 /// Returns the first error in the sequence of records, a file header or a file control. No part of such a file may be
 /// used.
 pub fn read(bytes: &[u8]) -> Result<File, Fault> {
-    let text = decode_lossy(bytes, Charset::Detect).text;
+    let text = decode(bytes, Charset::Western).map_err(|error| Fault {
+        line: 1,
+        record: "file",
+        field: None,
+        rule: error.to_string(),
+    })?;
     let mut reader = Reader {
         lines: lines::split(&text),
         line: 1,

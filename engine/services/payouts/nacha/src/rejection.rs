@@ -23,7 +23,7 @@ pub struct Rejection {
 /// The file need not be valid: a bank rejects an entry because it is invalid, and may keep the totals of the original
 /// file. The caller must therefore compare each entry with the payment that it names.
 pub fn rejections(bytes: &[u8]) -> Vec<Rejection> {
-    let text = decode_lossy(bytes, Charset::Detect).text;
+    let text = decode_lossy(bytes, Charset::Western).text;
     let mut found = Vec::new();
     let mut file_code = None;
     let mut batch_code = None;

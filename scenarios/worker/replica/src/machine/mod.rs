@@ -19,7 +19,7 @@ use holdfast_sim::{
 use holdfast_worker::{
     Outcome,
     record::{Stepped, in_fast_lane},
-    step_log::StepLog,
+    step_log::{StepLog, mismatch},
 };
 use std::path::Path;
 

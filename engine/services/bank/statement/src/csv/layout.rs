@@ -7,13 +7,14 @@ use super::{
 use crate::MAX_LINES;
 use holdfast_money::table::{Day, Record, Shape, SheetError, Table};
 use holdfast_tabular::{Options, Rows};
-use holdfast_text::UTF_8;
+use holdfast_text::{Charset, UTF_8};
 
 const SHAPE: Shape = Shape {
     score,
     missing,
     header: "a row that names the columns, such as `Date,Amount,Name,Reference`, or column numbers in `columns`, such as `date=1,amount=3`, unless it is camt, MT940, BAI2 or OFX",
     max_lines: MAX_LINES,
+    charset: Charset::Western,
 };
 /// The number of rows from which the delimiter of a file without a header is detected.
 const SAMPLE_ROWS: usize = 50;
@@ -80,9 +81,10 @@ pub(super) fn read(bytes: &[u8], options: &Options) -> Result<Table, SheetError>
 
 /// Reads a table whose columns are mapped by their 1-based `numbers`.
 fn read_numbered(bytes: &[u8], options: &Options, numbers: &[usize]) -> Result<Table, SheetError> {
-    let text = holdfast_tabular::read(
+    let text = holdfast_tabular::read_as(
         bytes.to_vec(),
         &options.with_limit(crate::MAX_UNPACKED_BYTES),
+        SHAPE.charset,
     )?;
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let is_date = |(field, _): &(String, String)| field.ends_with(&format!("{MAPPED}date"));

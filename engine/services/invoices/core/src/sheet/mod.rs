@@ -28,6 +28,7 @@ const SHAPE: Shape = Shape {
     missing: Columns::missing,
     header: "a row that names the columns, such as `Name,Quantity,Price,VAT`",
     max_lines: MAX_ROWS,
+    charset: holdfast_text::Charset::Detect,
 };
 
 /// An invoice line as read from a sheet.

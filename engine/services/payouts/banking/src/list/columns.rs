@@ -15,6 +15,7 @@ pub(super) const SHAPE: Shape = Shape {
     missing,
     header: "a row that names the columns, such as `Name,IBAN,Amount,Reference` or `Name,Routing number,Account number,Amount`",
     max_lines: MAX_ROWS,
+    charset: holdfast_text::Charset::Detect,
 };
 
 fn roles(cells: &[String]) -> Vec<Role> {
