@@ -87,7 +87,7 @@ impl StepLog {
 /// Returns "expected X, got Y". Long values are cut to the place where they begin to differ.
 ///
 /// ```
-/// use holdfast_worker::machine::mismatch;
+/// use holdfast_worker::step_log::mismatch;
 ///
 /// assert_eq!(mismatch(&[1, 2], &[1, 3]), "expected [1, 2], got [1, 3]");
 /// ```

@@ -52,8 +52,8 @@ impl Layer {
             Sim => vec![Common, Host, Record],
             Observer => above(Replication, &[Sim, Record]),
             Hunt => above(Sim, &[Sim, Hunt, Tools]),
-            Testing => above(Node, &[Sim, Observer, Hunt, Record, Testing]),
-            Scenarios => above(Node, &[Sim, Observer, Hunt, Record, Scenarios]),
+            Testing => above(Node, &[Sim, Observer, Hunt, Record, Testing, Tools]),
+            Scenarios => above(Node, &[Sim, Observer, Hunt, Record, Scenarios, Tools]),
             Tools => vec![Common, Record, Tools],
         }
     }
@@ -82,7 +82,7 @@ impl Layer {
 const SQL: [&str; 3] = ["holdfast-sqlite", "rusqlite", "libsqlite3-sys"];
 
 /// The crates with which a service's tests start a node that has only that service.
-const TEST_NODE: [&str; 2] = ["holdfast-runtime", "holdfast-test-node"];
+const TEST_NODE: [&str; 3] = ["holdfast-cluster", "holdfast-runtime", "holdfast-test-node"];
 
 /// Checks the workspace at `root`.
 pub fn check(root: &Path) -> Result<Vec<Finding>, XtaskError> {

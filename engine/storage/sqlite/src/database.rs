@@ -125,9 +125,7 @@ impl Database {
         mut rng: ChaCha8Rng,
         options: &Options,
     ) -> Result<Database, Error> {
-        let mut health = Health {
-            ..Health::default()
-        };
+        let mut health = Health::default();
         let name = path
             .to_str()
             .ok_or_else(|| Error::Path(path.display().to_string()))?;

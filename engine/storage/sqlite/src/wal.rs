@@ -85,13 +85,19 @@ impl Frames {
     }
 }
 
-/// Combines the frames of a transaction into one write. SQLite writes each frame's header and page separately.
+/// Combines the frames of a transaction into one write. SQLite writes each frame's page and then its header, except
+/// for the frame that pads a commit's last sector, which it writes in order.
 ///
 /// A commit syncs the log, which flushes this buffer. What remains at the end of a call was therefore rolled back.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     offset: u64,
     bytes: Vec<u8>,
+    /// A page that waits for its header, or nothing.
+    page: Vec<u8>,
+    page_offset: u64,
+    /// The offset after the previous write.
+    previous_end: u64,
 }
 
 impl WriteBuffer {
@@ -102,8 +108,49 @@ impl WriteBuffer {
         offset: u64,
         bytes: &[u8],
     ) -> io::Result<()> {
+        let follows_previous = offset == self.previous_end;
+        self.previous_end = offset + bytes.len() as u64;
+
+        let is_header = bytes.len() == FRAME_HEADER_BYTES;
+        if is_header && !self.page.is_empty() && self.previous_end == self.page_offset {
+            self.append(disk, file, offset, bytes)?;
+            return self.append_page(disk, file);
+        }
+
+        // No header comes for a page that replaces one of the same transaction.
+        self.append_page(disk, file)?;
+        let is_page = bytes.len() == PAGE_BYTES
+            && locate(offset).is_some_and(|(_, position)| position == FRAME_HEADER_BYTES);
+        if is_page && !follows_previous {
+            self.page.extend_from_slice(bytes);
+            self.page_offset = offset;
+            return Ok(());
+        }
+        self.append(disk, file, offset, bytes)
+    }
+
+    fn append_page(&mut self, disk: &mut dyn Disk, file: FileId) -> io::Result<()> {
+        if self.page.is_empty() {
+            return Ok(());
+        }
+        let mut page = std::mem::take(&mut self.page);
+        let result = self.append(disk, file, self.page_offset, &page);
+        if result.is_ok() {
+            page.clear();
+        }
+        self.page = page;
+        result
+    }
+
+    fn append(
+        &mut self,
+        disk: &mut dyn Disk,
+        file: FileId,
+        offset: u64,
+        bytes: &[u8],
+    ) -> io::Result<()> {
         if offset != self.offset + self.bytes.len() as u64 || self.bytes.len() >= BUFFER_BYTES {
-            self.flush(disk, file)?;
+            self.write_bytes(disk, file)?;
         }
         if self.bytes.is_empty() {
             // After its sync, a commit completes the frame that pads the last sector. No flush would follow.
@@ -118,6 +165,11 @@ impl WriteBuffer {
 
     /// Writes the buffered frames. After an error they stay buffered, so that their transaction cannot commit without them.
     pub fn flush(&mut self, disk: &mut dyn Disk, file: FileId) -> io::Result<()> {
+        self.append_page(disk, file)?;
+        self.write_bytes(disk, file)
+    }
+
+    fn write_bytes(&mut self, disk: &mut dyn Disk, file: FileId) -> io::Result<()> {
         if !self.bytes.is_empty() {
             write_all_at(disk, file, self.offset, &self.bytes)?;
             self.bytes.clear();
@@ -126,6 +178,7 @@ impl WriteBuffer {
     }
 
     pub fn discard(&mut self) {
+        self.page.clear();
         self.bytes.clear();
     }
 }
