@@ -17,8 +17,8 @@
 //! use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 //!
 //! let mut rng = ChaCha8Rng::seed_from_u64(1);
-//! let mut east = Server::<&str, &str>::new(&mut rng, None);
-//! let mut west = Server::<&str, &str>::new(&mut rng, None);
+//! let mut east = Server::<&str, &str>::new(&mut rng);
+//! let mut west = Server::<&str, &str>::new(&mut rng);
 //!
 //! east.put("cart", &Clock::default(), "milk");
 //! west.put("cart", &Clock::default(), "eggs");
