@@ -69,7 +69,8 @@ fn licence_texts(package: &Package) -> Result<BTreeSet<String>, XtaskError> {
             .unwrap_or_default()
             .to_string_lossy()
             .to_uppercase();
-        if FILE_NAMES.iter().any(|part| name.contains(part)) && !name.ends_with(".RS") {
+        let is_named = FILE_NAMES.iter().any(|part| name.contains(part)) && !name.ends_with(".RS");
+        if is_named || file.starts_with("LICENSES") {
             let bytes = super::read(&directory.join(file))?;
             texts.insert(String::from_utf8_lossy(&bytes).trim().to_owned());
         }
