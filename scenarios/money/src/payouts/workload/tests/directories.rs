@@ -87,17 +87,31 @@ impl Workload {
         let node = self.mount_on_follower();
         self.create_directories(node);
 
+        // Background work shifts that point from round to round, so the step grows again while the direction stays.
         let mut operations = 256_u64;
+        let mut step = 128_u64;
+        let mut directions = Vec::new();
         for round in 0..24 {
             let payout = format!("CUT{round}");
-            let step = (128 >> round).max(1);
-            match self.send_with_power_cut(node, &payout, operations).await? {
-                [0, 1] => operations += step,
-                [1, 0] => operations = operations.saturating_sub(step),
+            let is_early = match self.send_with_power_cut(node, &payout, operations).await? {
+                [0, 1] => true,
+                [1, 0] => false,
                 counts => {
                     let subject = "files that the bank collects before and after the power cut";
                     return expect_equal("delivered", subject, [1, 1], counts);
                 }
+            };
+
+            directions.push(is_early);
+            if directions.ends_with(&[is_early; 3]) {
+                step = (step * 2).min(128);
+            } else {
+                step = (step / 2).max(1);
+            }
+            if is_early {
+                operations += step;
+            } else {
+                operations = operations.saturating_sub(step);
             }
         }
         let message = "expected a power cut after which a collected file reappears";
